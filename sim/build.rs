@@ -1,5 +1,6 @@
-//! Embeds every scenario under `sim/scenarios`, so that the binary runs anywhere and a new file needs no code; and
-//! computes the fingerprint of the sources, under which recorded trace hashes can be compared.
+//! Embeds every scenario under `sim/scenarios`, so that the binary runs anywhere and a new file
+//! needs no code; and computes the fingerprint of the sources, under which recorded trace hashes
+//! can be compared.
 //!
 //! Read next: `src/scenario/load.rs`, which includes the table that is written here.
 
@@ -49,12 +50,13 @@ fn main() -> Result<(), Box<dyn Error>> {
 
 /// A hash over the sources that decide what a run does. Profile and features do not count.
 ///
-/// In a checkout these are [`SOURCES`] and the lock file. In a package they are this crate: it depends on exact
-/// versions of the others.
+/// In a checkout these are [`SOURCES`] and the lock file. In a package they are this crate: it
+/// depends on exact versions of the others.
 fn fingerprint() -> Result<u64, Box<dyn Error>> {
     let own = PathBuf::from(env::var("CARGO_MANIFEST_DIR")?);
     let above = own.join("..");
-    let is_checkout = own.ends_with("sim") && SOURCES.iter().all(|folder| above.join(folder).is_dir());
+    let is_checkout =
+        own.ends_with("sim") && SOURCES.iter().all(|folder| above.join(folder).is_dir());
     let (root, folders) = if is_checkout { (above, &SOURCES[..]) } else { (own, &["src"][..]) };
     let mut files = vec![root.join("Cargo.lock")];
     for folder in folders {

@@ -1,8 +1,8 @@
 //! The operations of clients: caller, request, times and outcome.
 //!
-//! Not here: the meaning of the operations (`model`) and whether the answers are possible (`linearizability`). This
-//! module does not record either: a run collects its operations as it likes and builds a [`History`] when it wants to be
-//! judged.
+//! Not here: the meaning of the operations (`model`) and whether the answers are possible
+//! (`linearizability`). This module does not record either: a run collects its operations as it
+//! likes and builds a [`History`] when it wants to be judged.
 //! Read next: `model`, then `linearizability`.
 
 /// The outcome of an operation, as far as its client knows.
@@ -28,9 +28,9 @@ impl<O> Outcome<O> {
 
 /// One call of one client.
 ///
-/// Times only need an order; virtual nanoseconds are usual. An operation precedes another one only if it returned
-/// *strictly* before the other was invoked. Equal times count as concurrent, because a coarse clock must not invent an
-/// order.
+/// Times only need an order; virtual nanoseconds are usual. An operation precedes another one only
+/// if it returned *strictly* before the other was invoked. Equal times count as concurrent, because
+/// a coarse clock must not invent an order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Operation<I, O> {
     /// Unique within the history.
@@ -43,8 +43,8 @@ pub struct Operation<I, O> {
     pub outcome: Outcome<O>,
     /// The time at which the client sent the request.
     pub invoked_at: u64,
-    /// The time at which the client had its answer. For [`Outcome::Unknown`] it is the time at which the client gave up.
-    /// That bounds nothing: the operation may still take effect later.
+    /// The time at which the client had its answer. For [`Outcome::Unknown`] it is the time at
+    /// which the client gave up. That bounds nothing: the operation may still take effect later.
     pub returned_at: u64,
 }
 
@@ -65,7 +65,10 @@ impl<I, O> Operation<I, O> {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum HistoryError {
     /// Two operations carry one id.
-    #[error("operation {id}: found the id again at position {found_at} (first at {first_at}), expected unique ids")]
+    #[error(
+        "operation {id}: found the id again at position {found_at} (first at {first_at}), expected \
+         unique ids"
+    )]
     DuplicateId {
         /// The id that occurs twice.
         id: u64,
@@ -76,7 +79,8 @@ pub enum HistoryError {
     },
     /// An operation ended before it began.
     #[error(
-        "operation {id} of client {client}: found its return at {returned_at}, expected a time not before its invocation at {invoked_at}"
+        "operation {id} of client {client}: found its return at {returned_at}, expected a time not \
+         before its invocation at {invoked_at}"
     )]
     ReturnBeforeInvocation {
         /// The operation.
@@ -95,7 +99,9 @@ pub enum HistoryError {
 /// ```
 /// use squall_checkers::history::{History, HistoryError, Operation, Outcome};
 ///
-/// let read = Operation { id: 1, client: 7, input: "get", outcome: Outcome::Ok(42), invoked_at: 10, returned_at: 12 };
+/// let read = Operation {
+///     id: 1, client: 7, input: "get", outcome: Outcome::Ok(42), invoked_at: 10, returned_at: 12
+/// };
 /// let history = History::new(vec![read.clone()])?;
 /// assert_eq!(history.operations(), [read.clone()]);
 ///
@@ -119,9 +125,12 @@ impl<I, O> History<I, O> {
     ///
     /// [`HistoryError`] names the first operation that does not fit.
     pub fn new(operations: Vec<Operation<I, O>>) -> Result<Self, HistoryError> {
-        let backwards = operations.iter().position(|operation| operation.returned_at < operation.invoked_at);
+        let backwards =
+            operations.iter().position(|operation| operation.returned_at < operation.invoked_at);
         match (duplicate(&operations), backwards) {
-            (Some((found_at, first_at)), backwards) if backwards.is_none_or(|at| found_at <= at) => {
+            (Some((found_at, first_at)), backwards)
+                if backwards.is_none_or(|at| found_at <= at) =>
+            {
                 Err(HistoryError::DuplicateId { id: operations[found_at].id, first_at, found_at })
             }
             (_, Some(at)) => {
@@ -138,9 +147,11 @@ impl<I, O> History<I, O> {
     }
 }
 
-/// Returns the position of the first operation whose id was used before, and the position of that first use.
+/// Returns the position of the first operation whose id was used before, and the position of that
+/// first use.
 fn duplicate<I, O>(operations: &[Operation<I, O>]) -> Option<(usize, usize)> {
-    // Most histories number their operations in ascending order. Only others need a list of all ids.
+    // Most histories number their operations in ascending order. Only others need a list of all
+    // ids.
     if operations.is_sorted_by(|one, next| one.id < next.id) {
         return None;
     }
@@ -151,7 +162,10 @@ fn duplicate<I, O>(operations: &[Operation<I, O>]) -> Option<(usize, usize)> {
 fn first_repeated(count: usize, id: &dyn Fn(usize) -> u64) -> Option<(usize, usize)> {
     let mut ids: Vec<(u64, u32)> = (0..count).map(id).zip(0..).collect();
     crate::sort::numbered(&mut ids);
-    ids.windows(2).filter(|pair| pair[0].0 == pair[1].0).map(|pair| (pair[1].1 as usize, pair[0].1 as usize)).min()
+    ids.windows(2)
+        .filter(|pair| pair[0].0 == pair[1].0)
+        .map(|pair| (pair[1].1 as usize, pair[0].1 as usize))
+        .min()
 }
 
 #[cfg(test)]
@@ -164,15 +178,27 @@ mod tests {
 
     #[test]
     fn an_id_used_twice_is_refused_with_both_places() {
-        let error = History::new(vec![operation(4, 0, 1), operation(5, 0, 1), operation(4, 2, 3)]).unwrap_err();
+        let error = History::new(vec![operation(4, 0, 1), operation(5, 0, 1), operation(4, 2, 3)])
+            .unwrap_err();
         assert_eq!(error, HistoryError::DuplicateId { id: 4, first_at: 0, found_at: 2 });
-        assert_eq!(error.to_string(), "operation 4: found the id again at position 2 (first at 0), expected unique ids");
+        assert_eq!(
+            error.to_string(),
+            "operation 4: found the id again at position 2 (first at 0), expected unique ids"
+        );
     }
 
     #[test]
     fn a_return_before_the_invocation_is_refused_and_an_instant_operation_is_not() {
         let error = History::new(vec![operation(4, 5, 4)]).unwrap_err();
-        assert_eq!(error, HistoryError::ReturnBeforeInvocation { id: 4, client: 3, invoked_at: 5, returned_at: 4 });
+        assert_eq!(
+            error,
+            HistoryError::ReturnBeforeInvocation {
+                id: 4,
+                client: 3,
+                invoked_at: 5,
+                returned_at: 4
+            }
+        );
         assert_eq!(History::new(vec![operation(4, 5, 5)]).unwrap().operations().len(), 1);
     }
 

@@ -1,7 +1,7 @@
 //! Gives things numbers, in a table with a fixed hash, so that two runs are equal.
 //!
-//! The hash does not withstand an adversary. It only has to be fast and the same everywhere. Equality is always tested on
-//! the things themselves.
+//! The hash does not withstand an adversary. It only has to be fast and the same everywhere.
+//! Equality is always tested on the things themselves.
 //! Not here: the things that get numbers (`linearizability`, `lookup`).
 
 use std::hash::{Hash, Hasher};
@@ -24,7 +24,8 @@ impl Fixed {
         self.0 = (self.0.rotate_left(23) ^ word).wrapping_mul(ODD);
     }
 
-    /// Adds the first bytes in four rows, which a processor hashes at the same time. Returns the last ones, fewer than 32.
+    /// Adds the first bytes in four rows, which a processor hashes at the same time. Returns the
+    /// last ones, fewer than 32.
     fn add_blocks<'b>(&mut self, bytes: &'b [u8]) -> &'b [u8] {
         let blocks = bytes.chunks_exact(32);
         let rest = blocks.remainder();
@@ -108,7 +109,10 @@ impl Index {
         let mask = self.cells.len() - 1;
         let mut at = low(hash) & mask;
         while self.cells[at] != 0 {
-            let (tag, place) = (self.cells[at] >> 32, u32::try_from((self.cells[at] & LOW) - 1).unwrap_or(u32::MAX));
+            let (tag, place) = (
+                self.cells[at] >> 32,
+                u32::try_from((self.cells[at] & LOW) - 1).unwrap_or(u32::MAX),
+            );
             if tag == hash >> 32 && is_it(place) {
                 return Some(place);
             }
@@ -167,7 +171,10 @@ mod tests {
             index.insert(hash, place, &|other| hash_of(&words[other as usize]));
         }
         for (place, word) in (0..).zip(&words) {
-            assert_eq!(index.find(hash_of(word), |other| words[other as usize] == *word), Some(place));
+            assert_eq!(
+                index.find(hash_of(word), |other| words[other as usize] == *word),
+                Some(place)
+            );
         }
     }
 

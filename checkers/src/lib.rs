@@ -1,15 +1,17 @@
 //! Checkers for concurrent and consensus systems.
 //!
-//! They judge whether a history of clients is linearizable, whether a cluster keeps Raft's invariants, and whether it makes
-//! progress after faults have ended. They know nothing of the judged system. A violation is a value with its evidence, and no
-//! input makes a checker panic. Read next: [`history`], [`model`] and [`linearizability`] for clients, [`violation`] and
+//! They judge whether a history of clients is linearizable, whether a cluster keeps Raft's
+//! invariants, and whether it makes progress after faults have ended. They know nothing of the
+//! judged system. A violation is a value with its evidence, and no input makes a checker panic.
+//! Read next: [`history`], [`model`] and [`linearizability`] for clients, [`violation`] and
 //! [`raft`] for nodes.
 //!
 //! The feature `format` is on by default. It reads and writes histories as files, and needs serde.
 //!
 //! # Example: threads that share a map, and threads that cache it
 //!
-//! To record a history, read a clock before and after each call. All clients must share the clock; here it is a counter.
+//! To record a history, read a clock before and after each call. All clients must share the clock;
+//! here it is a counter.
 //!
 //! ```
 //! use bytes::Bytes;
@@ -30,7 +32,8 @@
 //!     fn call(&self, client: u64, input: Input, work: impl FnOnce(&Input) -> Output) {
 //!         let now = || self.clock.fetch_add(1, Ordering::SeqCst);
 //!         let invoked_at = now();
-//!         let outcome = Outcome::Ok(work(&input)); // Of an error: `Fail` if nothing happened, else `Unknown`.
+//!         // Of an error: `Fail` if nothing happened, else `Unknown`.
+//!         let outcome = Outcome::Ok(work(&input));
 //!         let returned_at = now();
 //!         let mut operations = self.operations.lock().unwrap();
 //!         let id = operations.len() as u64;
@@ -38,7 +41,8 @@
 //!     }
 //!
 //!     fn judge(self) -> Verdict<Bytes> {
-//!         let history = History::new(self.operations.into_inner().unwrap()).expect("the clock rises");
+//!         let history =
+//!             History::new(self.operations.into_inner().unwrap()).expect("the clock rises");
 //!         check(&Kv, &history, Limits::default())
 //!     }
 //! }
@@ -58,7 +62,8 @@
 //!     }
 //! }
 //!
-//! // Every operation holds the lock while it happens, so there is an order, whatever the threads do.
+//! // Every operation holds the lock while it happens, so there is an order, whatever the threads
+//! // do.
 //! let (recorder, map) = (Recorder::default(), Mutex::new(Map::new()));
 //! thread::scope(|scope| {
 //!     for client in 0..4 {
@@ -67,8 +72,12 @@
 //!             for round in 0..50 {
 //!                 let key = Bytes::from(format!("k{}", round % 3));
 //!                 let value = Bytes::from(format!("{client}-{round}"));
-//!                 recorder.call(client, Input::Put { key: key.clone(), value }, |input| execute(map, input));
-//!                 recorder.call(client, Input::Get { key: key.clone() }, |input| execute(map, input));
+//!                 recorder.call(
+//!                     client, Input::Put { key: key.clone(), value }, |input| execute(map, input)
+//!                 );
+//!                 recorder.call(
+//!                     client, Input::Get { key: key.clone() }, |input| execute(map, input)
+//!                 );
 //!                 recorder.call(client, Input::Delete { key }, |input| execute(map, input));
 //!             }
 //!         });
@@ -76,7 +85,8 @@
 //! });
 //! assert!(matches!(recorder.judge(), Verdict::Ok(_)));
 //!
-//! // A client that remembers what it read. The barrier lets it look again after another one has written.
+//! // A client that remembers what it read. The barrier lets it look again after another one has
+//! // written.
 //! let (recorder, map) = (Recorder::default(), Mutex::new(Map::new()));
 //! let key = Bytes::from_static(b"k");
 //! let barrier = Barrier::new(2);
@@ -84,7 +94,8 @@
 //!     scope.spawn(|| {
 //!         let mut cache: HashMap<Input, Output> = HashMap::new();
 //!         let mut get = || {
-//!             let cached = |input: &Input| cache.entry(input.clone()).or_insert_with(|| execute(&map, input)).clone();
+//!             let cached = |input: &Input| cache.entry(input.clone())
+//!                 .or_insert_with(|| execute(&map, input)).clone();
 //!             recorder.call(1, Input::Get { key: key.clone() }, cached);
 //!         };
 //!         get();
@@ -102,7 +113,10 @@
 //! ```
 
 // The lint knows no smaller place; tidy sees to it that there is no other one.
-#![cfg_attr(feature = "mutants", expect(clippy::disallowed_macros, reason = "the mutant of a test"))]
+#![cfg_attr(
+    feature = "mutants",
+    expect(clippy::disallowed_macros, reason = "the mutant of a test")
+)]
 
 mod deprecated;
 #[cfg(feature = "format")]

@@ -1,9 +1,10 @@
-//! Liveness after the faults have ended: a leader, a new commit, an outcome for every operation, an answer to every
-//! single request, and equal replicas. If some faults stay, this is demanded only of a core of nodes without them. There
-//! the leader must also stay in office, because a cluster that elects for ever looks healthy now and then.
+//! Liveness after the faults have ended: a leader, a new commit, an outcome for every operation, an
+//! answer to every single request, and equal replicas. If some faults stay, this is demanded only
+//! of a core of nodes without them. There the leader must also stay in office, because a cluster
+//! that elects for ever looks healthy now and then.
 //!
-//! This module only judges facts that the run collects at its end. The run decides how long to wait for them, and whether
-//! it can stop earlier.
+//! This module only judges facts that the run collects at its end. The run decides how long to wait
+//! for them, and whether it can stop earlier.
 //! Not here: safety ([`crate::raft`]).
 
 use crate::violation::{Property, Verdict, Violation};
@@ -25,7 +26,14 @@ pub enum Demand {
 }
 
 impl Demand {
-    const ALL: [Self; 6] = [Self::Leader, Self::Tenure, Self::Commit, Self::Outcomes, Self::Answers, Self::EqualReplicas];
+    const ALL: [Self; 6] = [
+        Self::Leader,
+        Self::Tenure,
+        Self::Commit,
+        Self::Outcomes,
+        Self::Answers,
+        Self::EqualReplicas,
+    ];
 
     /// The stable name of a failure to meet it.
     #[must_use]
@@ -63,7 +71,8 @@ pub struct Replica {
 /// ```
 /// use squall_checkers::liveness::{EndOfRun, Replica};
 ///
-/// let replica = |node| Replica { node, last_index: 9, commit_index: 9, applied_index: 9, digest: 7 };
+/// let replica =
+///     |node| Replica { node, last_index: 9, commit_index: 9, applied_index: 9, digest: 7 };
 /// let mut end = EndOfRun {
 ///     leader: Some(1),
 ///     reign_ns: None,
@@ -99,8 +108,8 @@ pub struct EndOfRun {
     pub committed_since_heal: bool,
     /// Operations without an outcome: client and operation.
     pub unanswered: Vec<(u64, u64)>,
-    /// Requests that a running node has accepted and not answered: the node and their number. A client that asks again
-    /// elsewhere hides that a request was dropped.
+    /// Requests that a running node has accepted and not answered: the node and their number. A
+    /// client that asks again elsewhere hides that a request was dropped.
     pub owed: Vec<(u64, u64)>,
     /// The replicas that must be equal.
     pub replicas: Vec<Replica>,
@@ -119,14 +128,19 @@ impl EndOfRun {
     ///
     /// A violation of [`Property::Liveness`] that names everything that is missing.
     pub fn judge(&self) -> Verdict {
-        let missing = Vec::from_iter(Demand::ALL.into_iter().filter_map(|demand| self.lack(demand)));
+        let missing =
+            Vec::from_iter(Demand::ALL.into_iter().filter_map(|demand| self.lack(demand)));
         if missing.is_empty() {
             return Ok(());
         }
-        Err(Violation::new(Property::Liveness, format!("{}, {}", self.deadline(), missing.join("; "))))
+        Err(Violation::new(
+            Property::Liveness,
+            format!("{}, {}", self.deadline(), missing.join("; ")),
+        ))
     }
 
-    /// The first demand that the cluster does not meet. It usually fails later ones for the same reason.
+    /// The first demand that the cluster does not meet. It usually fails later ones for the same
+    /// reason.
     #[doc(hidden)]
     #[must_use]
     pub fn first_unmet(&self) -> Option<Demand> {
@@ -144,10 +158,13 @@ impl EndOfRun {
         }
     }
 
-    /// Returns whether the time of the cluster is up. If a leader must have led for some time, that is added.
+    /// Returns whether the time of the cluster is up. If a leader must have led for some time, that
+    /// is added.
     #[must_use]
     pub const fn is_overdue(&self) -> bool {
-        self.elapsed_ns >= self.bound_ns(self.bound_election_timeouts.saturating_add(self.reign_election_timeouts))
+        self.elapsed_ns
+            >= self
+                .bound_ns(self.bound_election_timeouts.saturating_add(self.reign_election_timeouts))
     }
 
     const fn bound_ns(&self, election_timeouts: u64) -> u64 {
@@ -164,14 +181,21 @@ impl EndOfRun {
             nodes => format!("all but nodes {} was healed", listed(nodes)),
         };
         let (elapsed_ns, bound_ns) = (self.elapsed_ns, self.bound_ns(bound));
-        format!("{elapsed} election timeouts ({elapsed_ns} ns) after {healed}, of {bound} allowed ({bound_ns} ns)")
+        format!(
+            "{elapsed} election timeouts ({elapsed_ns} ns) after {healed}, of {bound} allowed \
+             ({bound_ns} ns)"
+        )
     }
 
     fn no_tenure(&self) -> Option<String> {
         let (leader, reign_ns) = self.leader.zip(self.reign_ns)?;
         let wanted_ns = self.bound_ns(self.reign_election_timeouts);
-        (reign_ns < wanted_ns)
-            .then(|| format!("leaders do not stay: node {leader} has led for {reign_ns} ns, expected {wanted_ns} ns"))
+        (reign_ns < wanted_ns).then(|| {
+            format!(
+                "leaders do not stay: node {leader} has led for {reign_ns} ns, expected \
+                 {wanted_ns} ns"
+            )
+        })
     }
 
     fn no_leader(&self) -> Option<String> {
@@ -179,16 +203,23 @@ impl EndOfRun {
     }
 
     fn no_commit(&self) -> Option<String> {
-        let commit = self.replicas.iter().map(|replica| replica.commit_index).max().unwrap_or_default();
-        (!self.committed_since_heal).then(|| format!("nothing new is committed since then: the highest commit index is {commit}"))
+        let commit =
+            self.replicas.iter().map(|replica| replica.commit_index).max().unwrap_or_default();
+        (!self.committed_since_heal).then(|| {
+            format!("nothing new is committed since then: the highest commit index is {commit}")
+        })
     }
 
     fn no_outcome(&self) -> Option<String> {
         let count = self.unanswered.len();
-        let named =
-            self.unanswered.iter().take(NAMED).map(|(client, operation)| format!("operation {operation} of client {client}"));
+        let named = self
+            .unanswered
+            .iter()
+            .take(NAMED)
+            .map(|(client, operation)| format!("operation {operation} of client {client}"));
         let named = named.collect::<Vec<_>>().join(", ");
-        let rest = if count > NAMED { format!(" and {} more", count - NAMED) } else { String::new() };
+        let rest =
+            if count > NAMED { format!(" and {} more", count - NAMED) } else { String::new() };
         match count {
             0 => None,
             1 => Some(format!("1 operation has no outcome: {named}")),
@@ -216,7 +247,10 @@ fn listed(nodes: &[u64]) -> String {
 
 fn described(replica: &Replica) -> String {
     let Replica { node, last_index, commit_index, applied_index, digest } = *replica;
-    format!("node {node} (last {last_index}, commit {commit_index}, applied {applied_index}, digest {digest:016x})")
+    format!(
+        "node {node} (last {last_index}, commit {commit_index}, applied {applied_index}, digest \
+         {digest:016x})"
+    )
 }
 
 #[cfg(test)]
@@ -224,7 +258,13 @@ mod tests {
     use super::*;
 
     fn healthy() -> EndOfRun {
-        let replica = |node| Replica { node, last_index: 12, commit_index: 12, applied_index: 12, digest: 0xab };
+        let replica = |node| Replica {
+            node,
+            last_index: 12,
+            commit_index: 12,
+            applied_index: 12,
+            digest: 0xab,
+        };
         EndOfRun {
             leader: Some(2),
             reign_ns: None,
@@ -244,7 +284,8 @@ mod tests {
     fn assert_missing(end: &EndOfRun, missing: &str) {
         let violation = end.judge().unwrap_err();
         assert_eq!(violation.property, Property::Liveness);
-        let prefix = "5 election timeouts (1500 ns) after everything was healed, of 20 allowed (6000 ns), ";
+        let prefix =
+            "5 election timeouts (1500 ns) after everything was healed, of 20 allowed (6000 ns), ";
         assert_eq!(violation.message, format!("{prefix}{missing}"));
     }
 
@@ -256,15 +297,24 @@ mod tests {
 
     #[test]
     fn no_leader() {
-        assert_missing(&EndOfRun { leader: None, ..healthy() }, "there is no leader that a quorum follows");
+        assert_missing(
+            &EndOfRun { leader: None, ..healthy() },
+            "there is no leader that a quorum follows",
+        );
     }
 
     #[test]
     fn where_faults_stay_a_leader_must_stay_too_and_the_tenure_comes_on_top_of_the_time() {
-        let end = EndOfRun { reign_ns: Some(2_399), reign_election_timeouts: 8, outside: vec![1, 3], ..healthy() };
+        let end = EndOfRun {
+            reign_ns: Some(2_399),
+            reign_election_timeouts: 8,
+            outside: vec![1, 3],
+            ..healthy()
+        };
         let message = end.judge().unwrap_err().message;
-        let wanted = "5 election timeouts (1500 ns) after all but nodes 1, 3 was healed, of 28 allowed (8400 ns), \
-                      leaders do not stay: node 2 has led for 2399 ns, expected 2400 ns";
+        let wanted = "5 election timeouts (1500 ns) after all but nodes 1, 3 was healed, of 28 \
+                      allowed (8400 ns), leaders do not stay: node 2 has led for 2399 ns, expected \
+                      2400 ns";
         assert_eq!(message, wanted);
         assert_eq!(EndOfRun { reign_ns: Some(2_400), ..end.clone() }.judge(), Ok(()));
         assert!(!EndOfRun { elapsed_ns: 8_399, ..end.clone() }.is_overdue());
@@ -282,18 +332,26 @@ mod tests {
     fn unanswered_operations_are_named_up_to_a_limit() {
         let end = EndOfRun { unanswered: vec![(3, 8)], ..healthy() };
         assert_missing(&end, "1 operation has no outcome: operation 8 of client 3");
-        let end = EndOfRun { unanswered: (1..=7).map(|client| (client, 10 * client)).collect(), ..healthy() };
+        let end = EndOfRun {
+            unanswered: (1..=7).map(|client| (client, 10 * client)).collect(),
+            ..healthy()
+        };
         assert_missing(
             &end,
-            "7 operations have no outcome: operation 10 of client 1, operation 20 of client 2, operation 30 of client 3, \
-             operation 40 of client 4, operation 50 of client 5 and 2 more",
+            "7 operations have no outcome: operation 10 of client 1, operation 20 of client 2, \
+             operation 30 of client 3, operation 40 of client 4, operation 50 of client 5 and 2 \
+             more",
         );
     }
 
     #[test]
     fn replicas_differ_in_any_of_their_numbers() {
-        let changes: [fn(&mut Replica); 4] =
-            [|r| r.last_index = 13, |r| r.commit_index = 11, |r| r.applied_index = 11, |r| r.digest = 0xac];
+        let changes: [fn(&mut Replica); 4] = [
+            |r| r.last_index = 13,
+            |r| r.commit_index = 11,
+            |r| r.applied_index = 11,
+            |r| r.digest = 0xac,
+        ];
         let differ = [
             "(last 13, commit 12, applied 12, digest 00000000000000ab)",
             "(last 12, commit 11, applied 12, digest 00000000000000ab)",
@@ -313,9 +371,11 @@ mod tests {
         let end = EndOfRun { leader: None, committed_since_heal: false, ..healthy() };
         let nothing_new = "nothing new is committed since then: the highest commit index is 12";
         assert_missing(&end, &format!("there is no leader that a quorum follows; {nothing_new}"));
-        let absurd = EndOfRun { election_timeout_ns: 0, bound_election_timeouts: u64::MAX, ..end.clone() };
+        let absurd =
+            EndOfRun { election_timeout_ns: 0, bound_election_timeouts: u64::MAX, ..end.clone() };
         assert!(absurd.judge().is_err());
-        let absurd = EndOfRun { election_timeout_ns: u64::MAX, bound_election_timeouts: u64::MAX, ..end };
+        let absurd =
+            EndOfRun { election_timeout_ns: u64::MAX, bound_election_timeouts: u64::MAX, ..end };
         assert!(absurd.judge().is_err());
     }
 }

@@ -1,6 +1,7 @@
 //! A map for values that are only looked up by key.
 //!
-//! A B-tree is much code, which is compiled again for each pair of types. This map is a list with an [`Index`].
+//! A B-tree is much code, which is compiled again for each pair of types. This map is a list with
+//! an [`Index`].
 //! Not here: removal and iteration.
 
 use crate::intern::{Index, hash_of};
@@ -29,7 +30,9 @@ impl<K: Eq + Hash, V> Lookup<K, V> {
         if self.entries.is_empty() {
             return None;
         }
-        let place = self.index.find(hash_of(key), |place| self.entries[place as usize].0.borrow() == key)?;
+        let place = self
+            .index
+            .find(hash_of(key), |place| self.entries[place as usize].0.borrow() == key)?;
         Some(&self.entries[place as usize].1)
     }
 
@@ -37,12 +40,14 @@ impl<K: Eq + Hash, V> Lookup<K, V> {
     pub(crate) fn or_insert(&mut self, key: K, first: V) -> &mut V {
         let Self { entries, index } = self;
         let hash = hash_of(&key);
-        let place = index.find(hash, |place| entries[place as usize].0 == key).unwrap_or_else(|| {
-            let place = u32::try_from(entries.len()).expect("memory ends before the numbers do");
-            index.insert(hash, place, &|place| hash_of(&entries[place as usize].0));
-            entries.push((key, first));
-            place
-        });
+        let place =
+            index.find(hash, |place| entries[place as usize].0 == key).unwrap_or_else(|| {
+                let place =
+                    u32::try_from(entries.len()).expect("memory ends before the numbers do");
+                index.insert(hash, place, &|place| hash_of(&entries[place as usize].0));
+                entries.push((key, first));
+                place
+            });
         &mut entries[place as usize].1
     }
 

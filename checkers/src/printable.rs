@@ -1,12 +1,14 @@
 //! Text for people: it escapes text from files and command lines, and puts numbers before nouns.
 //!
-//! A name can contain anything: control sequences for a terminal, line breaks, invisible characters, or characters that
-//! change the direction of the text around them. Messages quote names, so all names pass through here.
+//! A name can contain anything: control sequences for a terminal, line breaks, invisible
+//! characters, or characters that change the direction of the text around them. Messages quote
+//! names, so all names pass through here.
 //! Not here: the quotes of JSON and the entities of HTML. The writers of those formats add them.
 
 use std::borrow::Cow;
 
-/// Returns the text in one line. Everything that is not a visible character is escaped in Rust's notation.
+/// Returns the text in one line. Everything that is not a visible character is escaped in Rust's
+/// notation.
 ///
 /// Backslashes are not escaped, so text may pass through here more than once.
 ///
@@ -34,7 +36,9 @@ pub fn printable_lines(text: &str) -> Cow<'_, str> {
 /// ```
 /// use squall_checkers::printable::counted;
 ///
-/// assert_eq!([0, 1, 2].map(|count: u64| counted(count, "fault")), ["0 faults", "1 fault", "2 faults"]);
+/// assert_eq!(
+///     [0, 1, 2].map(|count: u64| counted(count, "fault")), ["0 faults", "1 fault", "2 faults"]
+/// );
 /// ```
 pub fn counted<N: std::fmt::Display + PartialEq + From<u8>>(count: N, noun: &str) -> String {
     let ending = if count == N::from(1) { "" } else { "s" };
@@ -57,7 +61,8 @@ pub fn is_printable(character: char) -> bool {
         | '\u{fe00}'..='\u{fe0f}'
         | '\u{ffa0}'
         | '\u{e0100}'..='\u{e01ef}' => false,
-        // The standard library knows the categories. It treats an accent as one only after a letter.
+        // The standard library knows the categories. It treats an accent as one only after a
+        // letter.
         _ => format!("a{character}").escape_debug().count() == 2,
     }
 }
@@ -87,7 +92,10 @@ pub fn printable_json(line: String) -> String {
         if is_printable(character) {
             escaped.push(character);
         } else {
-            character.encode_utf16(&mut [0; 2]).iter().for_each(|unit| escaped += &format!("\\u{unit:04x}"));
+            character
+                .encode_utf16(&mut [0; 2])
+                .iter()
+                .for_each(|unit| escaped += &format!("\\u{unit:04x}"));
         }
     }
     escaped
@@ -98,7 +106,8 @@ pub fn embedded_json(json: &str) -> String {
     json.replace('<', "\\u003c").replace('>', "\\u003e").replace('&', "\\u0026")
 }
 
-/// Printable text of at most this many characters. Longer text loses its middle, because growing lists differ at their end.
+/// Printable text of at most this many characters. Longer text loses its middle, because growing
+/// lists differ at their end.
 pub fn cut(text: &str, characters_max: usize) -> String {
     let text = printable(text);
     let count = text.chars().count();
@@ -154,8 +163,17 @@ mod tests {
 
     #[test]
     fn letters_of_all_scripts_stay() {
-        for text in ["", "a \\ \"b\" 'c' ~", "größe", "e\u{301}", "Ελληνικά", "שלום", "नमस्ते", "日本語", "🦀"]
-        {
+        for text in [
+            "",
+            "a \\ \"b\" 'c' ~",
+            "größe",
+            "e\u{301}",
+            "Ελληνικά",
+            "שלום",
+            "नमस्ते",
+            "日本語",
+            "🦀",
+        ] {
             assert!(matches!(printable(text), Cow::Borrowed(same) if same == text), "{text}");
         }
     }

@@ -1,7 +1,8 @@
 //! Stable sorts that are compiled once.
 //!
-//! The standard library's sort is compiled again for each closure, and in generic code for each model. These sort
-//! positions, and then move the items. Not here: hot sorts of plain numbers, which use the standard library.
+//! The standard library's sort is compiled again for each closure, and in generic code for each
+//! model. These sort positions, and then move the items. Not here: hot sorts of plain numbers,
+//! which use the standard library.
 
 use std::cmp::Ordering;
 
@@ -15,7 +16,8 @@ pub(crate) fn by<T>(items: &mut [T], compare: impl Fn(&T, &T) -> Ordering) {
     Swaps::by(items.len(), &|one, other| compare(&items[one], &items[other])).apply(items);
 }
 
-/// Sorts numbers, each with a position. Most such lists are times of a history, in which no item moves far.
+/// Sorts numbers, each with a position. Most such lists are times of a history, in which no item
+/// moves far.
 pub(crate) fn numbered(items: &mut [(u64, u32)]) {
     /// The average number of moves per item above which a general sort is used.
     const MOVES: usize = 16;
@@ -79,8 +81,10 @@ mod tests {
     fn items_are_put_in_order_in_place() {
         for length in 0..6_u32 {
             for list in 0..length.pow(length) {
-                let items: Vec<(u64, u32)> = (0..length).map(|at| ((list / length.pow(at) % length).into(), at)).collect();
-                let [mut sorted, mut by_number, mut compared] = [items.clone(), items.clone(), items];
+                let items: Vec<(u64, u32)> =
+                    (0..length).map(|at| ((list / length.pow(at) % length).into(), at)).collect();
+                let [mut sorted, mut by_number, mut compared] =
+                    [items.clone(), items.clone(), items];
                 sorted.sort();
                 super::by_number(&mut by_number, |item| item.0);
                 super::by(&mut compared, |one, other| one.0.cmp(&other.0));
@@ -92,7 +96,8 @@ mod tests {
     /// The inputs are sorted, nearly sorted, with ties, and unsorted enough for the general sort.
     #[test]
     fn sorts_whatever_comes() {
-        let orders: [fn(u32) -> u32; 4] = [|at| at, |at| at ^ 5, |at| at / 3, |at| at.wrapping_mul(0x9e37_79b9)];
+        let orders: [fn(u32) -> u32; 4] =
+            [|at| at, |at| at ^ 5, |at| at / 3, |at| at.wrapping_mul(0x9e37_79b9)];
         for order in orders {
             let mut placed: Vec<(u64, u32)> = (0..1_000).map(|at| (order(at).into(), at)).collect();
             let mut sorted = placed.clone();

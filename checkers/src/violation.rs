@@ -1,4 +1,5 @@
-//! The result of every check: the property that was violated, one sentence, and the events that led there.
+//! The result of every check: the property that was violated, one sentence, and the events that led
+//! there.
 //!
 //! Not here: the checks themselves.
 //! Read next: [`crate::raft`], [`crate::liveness`].
@@ -13,7 +14,8 @@ macro_rules! properties {
     ($(
         $variant:ident = $name:literal: $promise:literal, needs [$($need:ident),*];
     )*) => {
-        /// The properties that can be violated. The names are stable, because recorded seeds and scenario files use them.
+        /// The properties that can be violated. The names are stable, because recorded seeds and
+        /// scenario files use them.
         ///
         /// ```
         /// use squall_checkers::violation::Property;
@@ -43,7 +45,8 @@ macro_rules! properties {
                 match self { $(Self::$variant => $promise,)* }
             }
 
-            /// The observations that its judge needs. Empty if it has no judge, because a violation shows without one.
+            /// The observations that its judge needs. Empty if it has no judge, because a violation
+            /// shows without one.
             #[must_use]
             pub const fn needs(self) -> &'static [Need] {
                 match self { $(Self::$variant => &[$(Need::$need),*],)* }
@@ -54,30 +57,69 @@ macro_rules! properties {
 
 properties! {
     // (paper, section 5.2)
-    ElectionSafety = "election-safety": "At most one leader is elected in a term.", needs [NodeOrder];
+    ElectionSafety = "election-safety":
+        "At most one leader is elected in a term.",
+        needs [NodeOrder];
     // (5.3)
-    LeaderAppendOnly = "leader-append-only": "A leader never removes or overwrites entries of its own log.", needs [NodeOrder];
+    LeaderAppendOnly = "leader-append-only":
+        "A leader never removes or overwrites entries of its own log.",
+        needs [NodeOrder];
     // (5.3)
-    LogMatching = "log-matching": "Logs that agree in an entry's index and term agree up to it.", needs [NodeOrder];
+    LogMatching = "log-matching":
+        "Logs that agree in an entry's index and term agree up to it.",
+        needs [NodeOrder];
     // (5.4) The first commit of an entry fixes it.
-    LeaderCompleteness = "leader-completeness": "A committed entry is in the log of every later leader.", needs [NodeOrder, GlobalOrder];
+    LeaderCompleteness = "leader-completeness":
+        "A committed entry is in the log of every later leader.",
+        needs [NodeOrder, GlobalOrder];
     // (5.4.3)
-    StateMachineSafety = "state-machine-safety": "No two nodes apply different entries at one index.", needs [NodeOrder, GlobalOrder];
+    StateMachineSafety = "state-machine-safety":
+        "No two nodes apply different entries at one index.",
+        needs [NodeOrder, GlobalOrder];
     // A message left before its content was durable: on this disk, or on a quorum of disks.
-    AcknowledgedDurable = "acknowledged-durable": "What was acknowledged is on the disks that promised it.", needs [NodeOrder, GlobalOrder, GhostDisks];
-    Monotone = "monotone": "A node's term, commit index and applied index never go back.", needs [NodeOrder];
+    AcknowledgedDurable = "acknowledged-durable":
+        "What was acknowledged is on the disks that promised it.",
+        needs [NodeOrder, GlobalOrder, GhostDisks];
+    Monotone = "monotone":
+        "A node's term, commit index and applied index never go back.",
+        needs [NodeOrder];
     // A disk that still holds everything that it has promised is no reason to give up.
-    Recoverability = "recoverability": "A node gives up only if its disk gave it a reason, and says what it has lost.", needs [NodeOrder, GhostDisks];
-    ExactlyOnce = "exactly-once": "A command of a session takes effect at most once. A session ends only if it is unused, or the table is full. Sessions end in the order of their last use.", needs [NodeOrder];
-    Transport = "transport": "Streams deliver each message at most once, unchanged and in the order of its lane. Connections last while nothing disturbs them.", needs [Streams];
-    Bounded = "bounded": "What waits or is kept in memory keeps to its limit, and is counted right. A node leaves no work undone that it could do now.", needs [NodeOrder];
-    Linearizability = "linearizability": "Clients see one order of all operations that respects real time.", needs [ClientHistory];
-    Liveness = "liveness": "A healed cluster makes progress.", needs [NodeOrder, ClientHistory];
-    Expect = "expect": "A run ends as its scenario expects.", needs [];
-    Panic = "panic": "The system under test does not panic.", needs [];
-    Nondeterminism = "nondeterminism": "Two runs of one seed are the same.", needs [];
-    Stuck = "stuck": "A run advances, and keeps to its budget of events.", needs [];
-    GaveUp = "gave-up": "Each judge knows its verdict before it reaches its limit.", needs [];
+    Recoverability = "recoverability":
+        "A node gives up only if its disk gave it a reason, and says what it has lost.",
+        needs [NodeOrder, GhostDisks];
+    ExactlyOnce = "exactly-once":
+        "A command of a session takes effect at most once. A session ends only if it is unused, or \
+         the table is full. Sessions end in the order of their last use.",
+        needs [NodeOrder];
+    Transport = "transport":
+        "Streams deliver each message at most once, unchanged and in the order of its lane. \
+         Connections last while nothing disturbs them.",
+        needs [Streams];
+    Bounded = "bounded":
+        "What waits or is kept in memory keeps to its limit, and is counted right. A node leaves \
+         no work undone that it could do now.",
+        needs [NodeOrder];
+    Linearizability = "linearizability":
+        "Clients see one order of all operations that respects real time.",
+        needs [ClientHistory];
+    Liveness = "liveness":
+        "A healed cluster makes progress.",
+        needs [NodeOrder, ClientHistory];
+    Expect = "expect":
+        "A run ends as its scenario expects.",
+        needs [];
+    Panic = "panic":
+        "The system under test does not panic.",
+        needs [];
+    Nondeterminism = "nondeterminism":
+        "Two runs of one seed are the same.",
+        needs [];
+    Stuck = "stuck":
+        "A run advances, and keeps to its budget of events.",
+        needs [];
+    GaveUp = "gave-up":
+        "Each judge knows its verdict before it reaches its limit.",
+        needs [];
 }
 
 impl Property {
@@ -87,7 +129,8 @@ impl Property {
         Self::ALL.into_iter().find(|property| property.name() == name)
     }
 
-    /// Returns the properties that have a judge: those that can be judged with the provided observations, and those that cannot.
+    /// Returns the properties that have a judge: those that can be judged with the provided
+    /// observations, and those that cannot.
     #[must_use]
     pub fn judged_by(provided: &[Need]) -> (Vec<Self>, Vec<Self>) {
         let judged = Self::ALL.into_iter().filter(|property| !property.needs().is_empty());
@@ -119,13 +162,15 @@ pub enum Need {
     NodeOrder,
     /// The operations of each client, with their answers and times.
     ClientHistory,
-    /// The messages that were handed to a stream, those that came out at its other end, and those that waited for it.
+    /// The messages that were handed to a stream, those that came out at its other end, and those
+    /// that waited for it.
     Streams,
 }
 
 impl Need {
     /// Every need.
-    pub const ALL: [Self; 5] = [Self::GlobalOrder, Self::GhostDisks, Self::NodeOrder, Self::ClientHistory, Self::Streams];
+    pub const ALL: [Self; 5] =
+        [Self::GlobalOrder, Self::GhostDisks, Self::NodeOrder, Self::ClientHistory, Self::Streams];
 }
 
 /// An event that led to a violation.
@@ -189,9 +234,14 @@ mod tests {
         let (ran, not_run) = Property::judged_by(&Need::ALL);
         assert_eq!((ran.len(), not_run), (13, Vec::new()));
         for need in Need::ALL {
-            let provided: Vec<Need> = Need::ALL.into_iter().filter(|other| *other != need).collect();
+            let provided: Vec<Need> =
+                Need::ALL.into_iter().filter(|other| *other != need).collect();
             let (ran, not_run) = Property::judged_by(&provided);
-            assert!(!not_run.is_empty() && not_run.iter().all(|property| property.needs().contains(&need)), "{need:?}");
+            assert!(
+                !not_run.is_empty()
+                    && not_run.iter().all(|property| property.needs().contains(&need)),
+                "{need:?}"
+            );
             assert!(ran.iter().all(|property| !property.needs().contains(&need)), "{need:?}");
             assert_eq!(ran.len() + not_run.len(), 13);
         }
@@ -203,7 +253,10 @@ mod tests {
     fn every_name_leads_back_to_its_property_and_is_kebab_case() {
         for property in Property::ALL {
             assert_eq!(Property::from_name(property.name()), Some(property));
-            assert!(property.name().bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'-'), "{property}");
+            assert!(
+                property.name().bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'-'),
+                "{property}"
+            );
         }
     }
 }

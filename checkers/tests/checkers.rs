@@ -1,4 +1,5 @@
-//! The tests of the checkers from outside. They are one program, so that they share the code for each model.
+//! The tests of the checkers from outside. They are one program, so that they share the code for
+//! each model.
 
 #[cfg(feature = "format")]
 mod format;

@@ -19,7 +19,12 @@ pub struct Finding {
 
 impl Finding {
     /// A finding at a line of a file.
-    pub fn new(path: &str, line: usize, found: impl Into<String>, expected: impl Into<String>) -> Self {
+    pub fn new(
+        path: &str,
+        line: usize,
+        found: impl Into<String>,
+        expected: impl Into<String>,
+    ) -> Self {
         Self { path: path.to_owned(), line, found: found.into(), expected: expected.into() }
     }
 }

@@ -42,7 +42,9 @@ impl<'a> Manifest<'a> {
     pub fn parse(text: &'a str) -> Result<Self, (usize, String)> {
         match DeTable::parse(text) {
             Ok(root) => Ok(Self { text, root: root.into_inner() }),
-            Err(error) => Err((line(text, error.span().unwrap_or_default()), error.message().to_owned())),
+            Err(error) => {
+                Err((line(text, error.span().unwrap_or_default()), error.message().to_owned()))
+            }
         }
     }
 
@@ -60,7 +62,11 @@ impl<'a> Manifest<'a> {
     /// The keys of the table at a path, with their lines. An empty path means the whole file.
     #[must_use]
     pub fn keys(&self, path: &[&str]) -> Vec<(usize, &str)> {
-        let table = if path.is_empty() { Some(&self.root) } else { self.get(path).and_then(|(_, v)| v.as_table()) };
+        let table = if path.is_empty() {
+            Some(&self.root)
+        } else {
+            self.get(path).and_then(|(_, v)| v.as_table())
+        };
         let entries = table.into_iter().flat_map(DeTable::iter);
         entries.map(|(key, _)| (line(self.text, key.span()), key.get_ref().as_ref())).collect()
     }
@@ -88,14 +94,23 @@ impl<'a> Manifest<'a> {
     fn collect(&self, path: &[&str], found: &mut Vec<Dependency>) {
         let Some(table) = self.get(path).and_then(|(_, value)| value.as_table()) else { return };
         for (key, value) in table.iter() {
-            let field = |name: &str| value.get_ref().as_table().and_then(|table| table.get(name)).map(Spanned::get_ref);
+            let field = |name: &str| {
+                value.get_ref().as_table().and_then(|table| table.get(name)).map(Spanned::get_ref)
+            };
             let text = |name: &str| field(name).and_then(|value| value.as_str()).map(str::to_owned);
             found.push(Dependency {
                 package: text("package").unwrap_or_else(|| key.get_ref().as_ref().to_owned()),
                 table: path.join("."),
-                features: field("features").map(strings).unwrap_or_default().into_iter().map(str::to_owned).collect(),
+                features: field("features")
+                    .map(strings)
+                    .unwrap_or_default()
+                    .into_iter()
+                    .map(str::to_owned)
+                    .collect(),
                 path: text("path"),
-                elsewhere: ["git", "registry", "registry-index"].into_iter().any(|name| field(name).is_some()),
+                elsewhere: ["git", "registry", "registry-index"]
+                    .into_iter()
+                    .any(|name| field(name).is_some()),
                 line: line(self.text, key.span()),
             });
         }
@@ -103,7 +118,12 @@ impl<'a> Manifest<'a> {
 }
 
 fn strings<'v>(value: &'v DeValue<'_>) -> Vec<&'v str> {
-    value.as_array().into_iter().flat_map(|array| array.iter()).filter_map(|item| item.get_ref().as_str()).collect()
+    value
+        .as_array()
+        .into_iter()
+        .flat_map(|array| array.iter())
+        .filter_map(|item| item.get_ref().as_str())
+        .collect()
 }
 
 fn line(text: &str, span: Range<usize>) -> usize {

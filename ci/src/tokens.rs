@@ -1,7 +1,7 @@
 //! Rust sources as a flat list of tokens with their lines.
 //!
-//! Rules search tokens instead of text. So a word in a comment or a string is no violation, and `todo ! ()` on two lines is
-//! still found as `todo!()`.
+//! Rules search tokens instead of text. So a word in a comment or a string is no violation, and
+//! `todo ! ()` on two lines is still found as `todo!()`.
 //! Not here: syntax, because rules only need neighbouring tokens and brackets.
 //! Read next: `rules::determinism`, which shows how patterns are used.
 
@@ -45,15 +45,19 @@ impl Token {
     /// True if this is a literal with a fraction, an exponent or the type of a float.
     #[must_use]
     pub fn is_float(&self) -> bool {
-        if self.kind != Kind::Literal || !self.text.starts_with(|first: char| first.is_ascii_digit()) {
+        if self.kind != Kind::Literal
+            || !self.text.starts_with(|first: char| first.is_ascii_digit())
+        {
             return false;
         }
         let hex = self.text.starts_with("0x");
-        !hex && (self.text.contains(['.', 'e']) && !self.text.ends_with("size") || self.text.contains('f'))
+        !hex && (self.text.contains(['.', 'e']) && !self.text.ends_with("size")
+            || self.text.contains('f'))
     }
 }
 
-/// The tokens of a source without comments. Doc comments become `#[doc = ".."]`, as in the compiler.
+/// The tokens of a source without comments. Doc comments become `#[doc = ".."]`, as in the
+/// compiler.
 ///
 /// # Errors
 ///
@@ -66,7 +70,8 @@ impl Token {
 /// assert_eq!((tokens[0].text.as_str(), tokens[0].line), ("let", 2));
 /// ```
 pub fn tokens(source: &str) -> Result<Vec<Token>, usize> {
-    let stream = TokenStream::from_str(source).map_err(|error: LexError| error.span().start().line)?;
+    let stream =
+        TokenStream::from_str(source).map_err(|error: LexError| error.span().start().line)?;
     let mut tokens = Vec::new();
     flatten(stream, &mut tokens);
     Ok(tokens)
@@ -105,8 +110,8 @@ fn brackets(delimiter: Delimiter) -> (&'static str, &'static str) {
     }
 }
 
-/// The positions at which a pattern such as `std :: fs` starts. Spaces separate the words of a pattern, and `|` separates
-/// alternatives.
+/// The positions at which a pattern such as `std :: fs` starts. Spaces separate the words of a
+/// pattern, and `|` separates alternatives.
 ///
 /// # Example: spacing does not matter
 ///
@@ -118,8 +123,11 @@ fn brackets(delimiter: Delimiter) -> (&'static str, &'static str) {
 /// ```
 #[must_use]
 pub fn find(tokens: &[Token], pattern: &str) -> Vec<usize> {
-    let pattern: Vec<Vec<&str>> = pattern.split(' ').map(|alternatives| alternatives.split('|').collect()).collect();
-    let fits = |window: &[Token]| window.iter().zip(&pattern).all(|(token, any)| any.contains(&token.text.as_str()));
+    let pattern: Vec<Vec<&str>> =
+        pattern.split(' ').map(|alternatives| alternatives.split('|').collect()).collect();
+    let fits = |window: &[Token]| {
+        window.iter().zip(&pattern).all(|(token, any)| any.contains(&token.text.as_str()))
+    };
     let starts = tokens.windows(pattern.len()).enumerate().filter(|(_, window)| fits(window));
     starts.map(|(start, _)| start).collect()
 }

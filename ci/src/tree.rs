@@ -1,7 +1,8 @@
 //! The files of the repository, read once and passed to every rule.
 //!
-//! The files come from the disk, except those that `.gitignore` names, and not from git. So tidy also works on an unpacked
-//! archive, and checks a new file before it is committed. Not here: the rules.
+//! The files come from the disk, except those that `.gitignore` names, and not from git. So tidy
+//! also works on an unpacked archive, and checks a new file before it is committed. Not here: the
+//! rules.
 //! Read next: `rules`.
 
 use std::cell::OnceCell;
@@ -95,7 +96,8 @@ impl Tree {
     ///
     /// An unreadable file, or a `.gitignore` with an unsupported pattern.
     pub fn read(root: &Path) -> io::Result<Self> {
-        let ignored = Ignored::parse(&fs::read_to_string(root.join(".gitignore")).unwrap_or_default())?;
+        let ignored =
+            Ignored::parse(&fs::read_to_string(root.join(".gitignore")).unwrap_or_default())?;
         let mut files = Vec::new();
         walk(root, "", &ignored, &mut files)?;
         Ok(Self::new(files))
@@ -111,10 +113,11 @@ impl Tree {
     #[must_use]
     pub fn has(&self, path: &str) -> bool {
         path.is_empty()
-            || self
-                .files
-                .iter()
-                .any(|file| file.path.strip_prefix(path).is_some_and(|rest| rest.is_empty() || rest.starts_with('/')))
+            || self.files.iter().any(|file| {
+                file.path
+                    .strip_prefix(path)
+                    .is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+            })
     }
 
     /// Files with an extension.
@@ -135,7 +138,8 @@ fn walk(folder: &Path, prefix: &str, ignored: &Ignored, files: &mut Vec<File>) -
         if kind.is_dir() {
             walk(&entry.path(), &path, ignored, files)?;
         } else if kind.is_file() {
-            let text = String::from_utf8(fs::read(entry.path())?).map_err(|error| error.utf8_error().valid_up_to());
+            let text = String::from_utf8(fs::read(entry.path())?)
+                .map_err(|error| error.utf8_error().valid_up_to());
             files.push(File::of(path, text));
         }
     }
@@ -156,8 +160,8 @@ impl Ignored {
     ///
     /// A pattern of another form. Guessing its meaning could hide files from every rule.
     pub fn parse(text: &str) -> io::Result<Self> {
-        // Released programs and scenarios stay as they were written, and other packages have the manifests of users, so no rule
-        // applies.
+        // Released programs and scenarios stay as they were written, and other packages have the
+        // manifests of users, so no rule applies.
         let of_users = [
             "ci/released/counter",
             "ci/released/examples",
@@ -172,13 +176,18 @@ impl Ignored {
             "sim/examples/primary-backup/Cargo.toml",
             "sim/examples/shop/Cargo.toml",
         ];
-        let never = Vec::from_iter([".git", "target"].into_iter().chain(of_users).map(str::to_owned));
+        let never =
+            Vec::from_iter([".git", "target"].into_iter().chain(of_users).map(str::to_owned));
         let mut ignored = Self { paths: never, endings: Vec::new() };
         for (number, line) in text.lines().map(str::trim).enumerate() {
             match (line.strip_prefix('/'), line.strip_prefix('*')) {
                 _ if line.is_empty() || line.starts_with('#') => {}
-                (Some(path), _) if !path.contains('*') => ignored.paths.push(path.trim_end_matches('/').to_owned()),
-                (_, Some(ending)) if !ending.contains(['*', '/']) => ignored.endings.push(ending.to_owned()),
+                (Some(path), _) if !path.contains('*') => {
+                    ignored.paths.push(path.trim_end_matches('/').to_owned())
+                }
+                (_, Some(ending)) if !ending.contains(['*', '/']) => {
+                    ignored.endings.push(ending.to_owned())
+                }
                 _ => {
                     let line_number = number + 1;
                     return Err(io::Error::other(format!(
@@ -191,6 +200,7 @@ impl Ignored {
     }
 
     fn covers(&self, path: &str) -> bool {
-        self.paths.iter().any(|ignored| ignored == path) || self.endings.iter().any(|ending| path.ends_with(ending))
+        self.paths.iter().any(|ignored| ignored == path)
+            || self.endings.iter().any(|ending| path.ends_with(ending))
     }
 }

@@ -4,8 +4,9 @@
 //! cargo bench -p squall-raft --features server --bench snapshots [-- MIB]
 //! ```
 //!
-//! A leader holds a state of 1,024 MiB, or as many as the argument says. It takes a snapshot and sends it to a learner with an empty
-//! log. Then it takes another one while a client writes. Not here: the log (`store/`).
+//! A leader holds a state of 1,024 MiB, or as many as the argument says. It takes a snapshot and
+//! sends it to a learner with an empty log. Then it takes another one while a client writes. Not
+//! here: the log (`store/`).
 
 #![expect(clippy::disallowed_types, clippy::disallowed_methods, reason = "a bench measures time")]
 
@@ -28,7 +29,8 @@ use squall_raft::server::limits::Limits;
 use squall_raft::types::SessionId;
 use squall_raft::{ClusterId, Config, Configuration, Folder, Native, NodeId, Server, ServerConfig};
 
-/// Parts of a snapshot are as long as a MiB. The system's allocator returns such memory each time, and gets it back empty.
+/// Parts of a snapshot are as long as a MiB. The system's allocator returns such memory each time,
+/// and gets it back empty.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
@@ -40,8 +42,8 @@ const BLOCK_BYTES: usize = 64 << 10;
 /// The number of different blocks.
 const KINDS: u8 = 251;
 
-/// A number of blocks that share the memory of equal ones. So only the engine's work is measured, and not the time in which the
-/// system finds memory for the state. Commands change nothing.
+/// A number of blocks that share the memory of equal ones. So only the engine's work is measured,
+/// and not the time in which the system finds memory for the state. Commands change nothing.
 #[derive(Clone)]
 struct Blocks {
     kinds: Arc<[Bytes]>,
@@ -66,7 +68,9 @@ impl StateMachine for Blocks {
     }
 
     fn digest(&self) -> u64 {
-        self.state.iter().fold(0, |digest, kind| digest.wrapping_mul(31).wrapping_add(u64::from(*kind)))
+        self.state
+            .iter()
+            .fold(0, |digest, kind| digest.wrapping_mul(31).wrapping_add(u64::from(*kind)))
     }
 
     fn is_quick(&self) -> bool {
@@ -75,7 +79,8 @@ impl StateMachine for Blocks {
 
     fn save(&self, from: Option<&[u8]>) -> Option<Part> {
         let at = from.and_then(|from| from.try_into().ok()).map_or(0, usize::from_le_bytes);
-        let next = (at + 1 < self.state.len()).then(|| Bytes::copy_from_slice(&(at + 1).to_le_bytes()));
+        let next =
+            (at + 1 < self.state.len()).then(|| Bytes::copy_from_slice(&(at + 1).to_le_bytes()));
         Some(Part { bytes: self.kinds[usize::from(*self.state.get(at)?)].clone(), next })
     }
 
@@ -89,7 +94,12 @@ impl StateMachine for Blocks {
     }
 }
 
-async fn start(folder: &Path, place: usize, addresses: &[String; 2], machine: Blocks) -> Server<Blocks, Native> {
+async fn start(
+    folder: &Path,
+    place: usize,
+    addresses: &[String; 2],
+    machine: Blocks,
+) -> Server<Blocks, Native> {
     let node = place as u64 + 1;
     let opened = Folder::open(&folder.join(node.to_string())).expect("a folder");
     let members = Configuration::from_parts([NodeId(1)], [], [NodeId(2)]).expect("two members");
@@ -122,7 +132,9 @@ async fn write(server: &Server<Blocks, Native>, ends: impl Fn() -> bool) -> Vec<
         let sequence = times.len() as u64 + 1;
         let command = Bytes::from_static(&[7; 100]);
         let began = Instant::now();
-        let reply = server.call(Request::Command { session, sequence, first_outstanding: sequence, command }).await;
+        let reply = server
+            .call(Request::Command { session, sequence, first_outstanding: sequence, command })
+            .await;
         assert!(matches!(reply, Reply::Applied { .. }), "{reply:?}");
         times.push(began.elapsed());
     }
@@ -138,12 +150,21 @@ async fn take(server: &Server<Blocks, Native>) -> Duration {
 }
 
 fn print(what: &str, took: Duration, mib: usize) {
-    println!("{what:<34} {:>6} ms {:>6} MiB/s", took.as_millis(), mib as u128 * 1_000 / took.as_millis().max(1));
+    println!(
+        "{what:<34} {:>6} ms {:>6} MiB/s",
+        took.as_millis(),
+        mib as u128 * 1_000 / took.as_millis().max(1)
+    );
 }
 
 fn print_commits(when: &str, times: &[Duration]) {
     let at = |percent: usize| times[(times.len() - 1) * percent / 100].as_micros();
-    println!("commits {when:<26} 50 % in {} us, 99 % in {} us, all in {} us", at(50), at(99), at(100));
+    println!(
+        "commits {when:<26} 50 % in {} us, 99 % in {} us, all in {} us",
+        at(50),
+        at(99),
+        at(100)
+    );
 }
 
 /// Copies and syncs a file, with a certain way to copy.
@@ -182,11 +203,16 @@ async fn main() {
     let addresses = ports.map(|port| port.local_addr().expect("an address").to_string());
     let leader = start(&folder, 0, &addresses, Blocks::new(mib * MIB / BLOCK_BYTES)).await;
     let began = Instant::now();
-    print_commits("without a snapshot", &write(&leader, || began.elapsed() > Duration::from_secs(3)).await);
+    print_commits(
+        "without a snapshot",
+        &write(&leader, || began.elapsed() > Duration::from_secs(3)).await,
+    );
 
     print("a snapshot is taken", take(&leader).await, mib);
 
-    let applied = |server: &Server<Blocks, Native>| server.inspect(|node| node.applier().map(Applier::applied));
+    let applied = |server: &Server<Blocks, Native>| {
+        server.inspect(|node| node.applier().map(Applier::applied))
+    };
     let began = Instant::now();
     let learner = start(&folder, 1, &addresses, Blocks::new(0)).await;
     while applied(&learner) < applied(&leader) {

@@ -24,10 +24,17 @@ impl Machine for Counter {
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let args: Vec<String> = std::env::args().skip(1).collect();
-    let [folder, address, members @ ..] = &args[..] else { return Err("usage: FOLDER ADDRESS [MEMBER]...".into()) };
+    let [folder, address, members @ ..] = &args[..] else {
+        return Err("usage: FOLDER ADDRESS [MEMBER]...".into());
+    };
     let raft = Raft::<Counter>::builder(folder).listen(address).join(members).start().await?;
     let done = raft.apply(1).await?; // at any member, exactly once
-    println!("{} at entry {}, now {}", done.answer, done.index, raft.read(|counter| counter.0).await?);
+    println!(
+        "{} at entry {}, now {}",
+        done.answer,
+        done.index,
+        raft.read(|counter| counter.0).await?
+    );
     let mut terminate = signal(SignalKind::terminate())?; // from systemd or Kubernetes
     tokio::select! { biased; _ = terminate.recv() => {}, _ = tokio::signal::ctrl_c() => {} }
     Ok(raft.shutdown().await?) // a leader transfers leadership first

@@ -4,8 +4,9 @@
 //! cargo run --release -p squall-raft --features server --example database
 //! ```
 //!
-//! The node writes some keys, ends, and starts again. It then continues from the state that the database has kept, and applies only
-//! the commands after it. A command is `key=value`, and a query is a key.
+//! The node writes some keys, ends, and starts again. It then continues from the state that the
+//! database has kept, and applies only the commands after it. A command is `key=value`, and a query
+//! is a key.
 
 use std::error::Error;
 use std::fs;
@@ -15,8 +16,8 @@ use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use redb::{
-    Database, ReadTransaction, ReadableDatabase as _, ReadableTable as _, ReadableTableMetadata as _, TableDefinition,
-    WriteTransaction,
+    Database, ReadTransaction, ReadableDatabase as _, ReadableTable as _,
+    ReadableTableMetadata as _, TableDefinition, WriteTransaction,
 };
 use squall_raft::applier::snapshot::{Part, RestoreError};
 use squall_raft::{Raft, Raw, StateMachine};
@@ -25,18 +26,21 @@ const PAIRS: TableDefinition<'_, &str, &str> = TableDefinition::new("pairs");
 const NOTES: TableDefinition<'_, (), &[u8]> = TableDefinition::new("notes");
 
 const STATE: &str = "state.redb";
-/// The folder for states that were never persisted. The node may apply commands to one while it restores another.
+/// The folder for states that were never persisted. The node may apply commands to one while it
+/// restores another.
 const FRESH: &str = "fresh";
 
 /// The pairs in one part of a snapshot.
 const PART_PAIRS: usize = 1_000;
 
-/// A handle to the database. A database that cannot write must not continue, so every error is a panic, which halts the node.
+/// A handle to the database. A database that cannot write must not continue, so every error is a
+/// panic, which halts the node.
 #[derive(Clone)]
 struct Store {
     folder: PathBuf,
     database: Arc<Database>,
-    /// The changes since the last [`StateMachine::persist`]. Without a commit, nothing of them outlives a crash.
+    /// The changes since the last [`StateMachine::persist`]. Without a commit, nothing of them
+    /// outlives a crash.
     change: Arc<Mutex<Option<WriteTransaction>>>,
     /// The state as it was, for a snapshot.
     view: Option<Arc<ReadTransaction>>,
@@ -59,7 +63,13 @@ impl Store {
         tables.open_table(PAIRS).expect("a table");
         tables.open_table(NOTES).expect("a table");
         tables.commit().expect("tables");
-        Self { folder: folder.to_owned(), database, change: Arc::default(), view: None, fresh: None }
+        Self {
+            folder: folder.to_owned(),
+            database,
+            change: Arc::default(),
+            view: None,
+            fresh: None,
+        }
     }
 
     fn change<R>(&self, work: impl FnOnce(&WriteTransaction) -> R) -> R {
@@ -100,7 +110,10 @@ impl StateMachine for Store {
 
     /// The node persists the state right before it takes a view.
     fn view(&self) -> Self {
-        Self { view: Some(Arc::new(self.database.begin_read().expect("a transaction"))), ..self.clone() }
+        Self {
+            view: Some(Arc::new(self.database.begin_read().expect("a transaction"))),
+            ..self.clone()
+        }
     }
 
     fn save(&self, from: Option<&[u8]>) -> Option<Part> {
@@ -108,8 +121,11 @@ impl StateMachine for Store {
         let from = from.map_or("", |key| str::from_utf8(key).expect("a key"));
         let table = view.open_table(PAIRS).expect("a table");
         let mut rest = table.range(from..).expect("a range").map(|pair| pair.expect("a pair"));
-        let lines: Vec<String> =
-            rest.by_ref().take(PART_PAIRS).map(|(key, value)| format!("{}={}\n", key.value(), value.value())).collect();
+        let lines: Vec<String> = rest
+            .by_ref()
+            .take(PART_PAIRS)
+            .map(|(key, value)| format!("{}={}\n", key.value(), value.value()))
+            .collect();
         let next = rest.next().map(|(key, _)| Bytes::copy_from_slice(key.value().as_bytes()));
         Some(Part { bytes: lines.concat().into(), next })
     }
@@ -127,17 +143,24 @@ impl StateMachine for Store {
     }
 
     fn persist(&mut self, note: &dyn Fn() -> Vec<u8>) {
-        self.change(|change| drop(change.open_table(NOTES).expect("a table").insert((), &note()[..]).expect("a note")));
+        self.change(|change| {
+            drop(
+                change.open_table(NOTES).expect("a table").insert((), &note()[..]).expect("a note"),
+            )
+        });
         let change = self.change.lock().expect("no panic before").take();
         change.into_iter().for_each(|change| change.commit().expect("a durable state"));
         if let Some(fresh) = self.fresh.take() {
             fs::rename(&fresh.0, self.folder.join(STATE)).expect("a file");
-            fs::File::open(&self.folder).and_then(|folder| folder.sync_all()).expect("a durable name");
+            fs::File::open(&self.folder)
+                .and_then(|folder| folder.sync_all())
+                .expect("a durable name");
         }
     }
 
     fn persisted(&self) -> Option<Bytes> {
-        let table = self.database.begin_read().expect("a transaction").open_table(NOTES).expect("a table");
+        let table =
+            self.database.begin_read().expect("a transaction").open_table(NOTES).expect("a table");
         table.get(()).expect("an answer").map(|note| Bytes::copy_from_slice(note.value()))
     }
 }
@@ -149,7 +172,10 @@ async fn start(folder: &Path) -> Result<Raft<Raw<Store>>, Box<dyn Error>> {
         fs::remove_dir_all(folder.join(FRESH))?; // A crash may have left some.
     }
     fs::create_dir(folder.join(FRESH))?;
-    println!("the node starts with {} keys in its database", store.database.begin_read()?.open_table(PAIRS)?.len()?);
+    println!(
+        "the node starts with {} keys in its database",
+        store.database.begin_read()?.open_table(PAIRS)?.len()?
+    );
     Ok(Raft::builder_for(folder.join("log"), "pairs", store).snapshot_every(1_000).start().await?)
 }
 
@@ -171,7 +197,10 @@ async fn main() -> Result<(), Box<dyn Error>> {
 
     let raft = start(&folder).await?;
     for key in ["key 1", "key 1500"] {
-        println!("{key}: {}", String::from_utf8_lossy(&raft.read(|store| store.query(key.as_bytes())).await?));
+        println!(
+            "{key}: {}",
+            String::from_utf8_lossy(&raft.read(|store| store.query(key.as_bytes())).await?)
+        );
     }
     raft.shutdown().await?;
     fs::remove_dir_all(&folder)?;

@@ -5,7 +5,8 @@
 //! curl 127.0.0.1:7001/metrics
 //! ```
 //!
-//! The metrics share Raft's port here. The exporter's feature `http-listener` gives them a port of their own instead.
+//! The metrics share Raft's port here. The exporter's feature `http-listener` gives them a port of
+//! their own instead.
 
 use metrics_exporter_prometheus::PrometheusBuilder;
 use serde::{Deserialize, Serialize};
@@ -29,7 +30,9 @@ impl Machine for Counter {
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let args: Vec<String> = std::env::args().skip(1).collect();
-    let [folder, address, members @ ..] = &args[..] else { return Err("usage: FOLDER ADDRESS [MEMBER]...".into()) };
+    let [folder, address, members @ ..] = &args[..] else {
+        return Err("usage: FOLDER ADDRESS [MEMBER]...".into());
+    };
     // The recorder must be installed before the member starts.
     let metrics = PrometheusBuilder::new().install_recorder()?;
     let (network, mut scrapes) = SharedPort::new(Tcp::default());
@@ -40,14 +43,21 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
                 // Each request gets the same answer, whatever its path.
                 let _request_bytes = scrape.read(&mut [0; 4096]).await?;
                 let head = format!(
-                    "HTTP/1.0 200 OK\r\nContent-Type: text/plain; version=0.0.4\r\nContent-Length: {}\r\n\r\n",
+                    "HTTP/1.0 200 OK\r\n\
+                     Content-Type: text/plain; version=0.0.4\r\n\
+                     Content-Length: {}\r\n\r\n",
                     text.len()
                 );
                 scrape.write_all((head + &text).as_bytes()).await
             });
         }
     });
-    let raft = Raft::<Counter>::builder(folder).network(network).listen(address).join(members).start().await?;
+    let raft = Raft::<Counter>::builder(folder)
+        .network(network)
+        .listen(address)
+        .join(members)
+        .start()
+        .await?;
     raft.apply(1).await?;
     let mut leadership = raft.leadership();
     let mut terminate = signal(SignalKind::terminate())?;

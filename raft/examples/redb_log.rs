@@ -4,7 +4,8 @@
 //! cargo run --release -p squall-raft --features server --example redb_log
 //! ```
 //!
-//! The example tests the store against the contract. Then a node writes a key, ends, starts again, and reads the key.
+//! The example tests the store against the contract. Then a node writes a key, ends, starts again,
+//! and reads the key.
 
 use std::error::Error;
 use std::ops::Range;
@@ -49,7 +50,14 @@ impl RedbLog {
 
 impl LogStore for RedbLog {
     fn state(&mut self) -> io::Result<Option<Bytes>> {
-        with_redb(|| Ok(self.0.begin_read()?.open_table(STATE)?.get(())?.map(|state| Bytes::copy_from_slice(state.value()))))
+        with_redb(|| {
+            Ok(self
+                .0
+                .begin_read()?
+                .open_table(STATE)?
+                .get(())?
+                .map(|state| Bytes::copy_from_slice(state.value())))
+        })
     }
 
     fn read(&mut self, indexes: Range<u64>, bytes_max: u64) -> io::Result<Vec<Bytes>> {
@@ -88,7 +96,11 @@ type Outcome<T> = Result<T, Box<dyn Error>>;
 
 async fn start(folder: &Path) -> Outcome<Raft<Raw<Kv>>> {
     let log = RedbLog::open(&folder.join("log.redb"))?;
-    Ok(Raft::builder_for(folder.join("node"), "kv", Kv::default()).log_store(log).start().await?.within(TIMEOUT))
+    Ok(Raft::builder_for(folder.join("node"), "kv", Kv::default())
+        .log_store(log)
+        .start()
+        .await?
+        .within(TIMEOUT))
 }
 
 #[tokio::main]
@@ -109,7 +121,10 @@ async fn main() -> Outcome<()> {
     raft.shutdown().await?;
     fs::remove_dir_all(&folder)?;
     if found != Some(Answer::Value(Some(value))) {
-        return Err(format!("found {found:?} after the restart, expected the value that was written").into());
+        return Err(format!(
+            "found {found:?} after the restart, expected the value that was written"
+        )
+        .into());
     }
     println!("the value has outlived a restart");
     Ok(())

@@ -2,13 +2,19 @@
 //!
 //! `cargo run --release --features server --example three_nodes` does the following:
 //!
-//! 1. It starts three servers as child processes, with files in a temporary folder, and writes to them.
+//! 1. It starts three servers as child processes, with files in a temporary folder, and writes to
+//!    them.
 //! 2. It kills the leader with SIGKILL during writes, and restarts it from its folder.
 //! 3. It kills a third node, so that every quorum needs the restarted one.
-//! 4. It reads every acknowledged value back linearizably, from another node than the one that was killed first.
+//! 4. It reads every acknowledged value back linearizably, from another node than the one that was
+//!    killed first.
 //!
 //! It exits with 1 if a value is missing or there is no progress.
-#![expect(clippy::disallowed_types, clippy::disallowed_methods, reason = "real processes, on the clock on the wall")]
+#![expect(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    reason = "real processes, on the clock on the wall"
+)]
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -24,7 +30,8 @@ use bytes::Bytes;
 use squall_raft::applier::kv::{Answer, Kv, Operation};
 use squall_raft::server::limits::Limits;
 use squall_raft::{
-    ClusterClient, ClusterId, Config, Configuration, Folder, Native, NodeConfig, NodeId, Server, ServerConfig, Tracing,
+    ClusterClient, ClusterId, Config, Configuration, Folder, Native, NodeConfig, NodeId, Server,
+    ServerConfig, Tracing,
 };
 
 const CLUSTER: ClusterId = ClusterId(0x51_7561_6c6c);
@@ -63,9 +70,13 @@ async fn main() -> ExitCode {
 /// Runs one server until its standard input ends, so that no child outlives its parent.
 async fn serve(initialize: bool, id: &str, folder: &Path, addresses: &[String]) -> Outcome<()> {
     let me = NodeId(id.parse()?);
-    let addresses: BTreeMap<NodeId, String> = NODES.map(NodeId).into_iter().zip(addresses.iter().cloned()).collect();
+    let addresses: BTreeMap<NodeId, String> =
+        NODES.map(NodeId).into_iter().zip(addresses.iter().cloned()).collect();
     let opened = Folder::open(folder)?;
-    let raft = Config { initialize, ..Config::new(CLUSTER, me, Configuration::of_voters(NODES.map(NodeId))?) };
+    let raft = Config {
+        initialize,
+        ..Config::new(CLUSTER, me, Configuration::of_voters(NODES.map(NodeId))?)
+    };
     let config = ServerConfig {
         limits: Limits::for_config(&raft),
         boot: opened.boot,
@@ -80,11 +91,17 @@ async fn serve(initialize: bool, id: &str, folder: &Path, addresses: &[String]) 
     tokio::select! {
         biased;
         _ = parent => {}
-        () = server.until_halted() => return Err(server.why_halted().map_or("halted".to_owned(), |why| why.to_string()).into()),
+        () = server.until_halted() => return Err(
+            server.why_halted().map_or("halted".to_owned(), |why| why.to_string()).into()
+        ),
     }
     let shutdown = server.shutdown().await;
     if shutdown.tasks_left > 0 {
-        return Err(format!("found {} tasks after the shutdown, expected none", shutdown.tasks_left).into());
+        return Err(format!(
+            "found {} tasks after the shutdown, expected none",
+            shutdown.tasks_left
+        )
+        .into());
     }
     Ok(())
 }
@@ -108,11 +125,14 @@ impl Drop for Cluster {
 
 impl Cluster {
     fn start() -> Outcome<Self> {
-        let folder = std::env::temp_dir().join(format!("squall-three-nodes-{}", std::process::id()));
-        // All ports are bound at once, so that they differ. Another program may still take one before the server does. The
-        // server then reports an error.
-        let ports: Vec<TcpListener> = NODES.iter().map(|_| TcpListener::bind("127.0.0.1:0")).collect::<Result<_, _>>()?;
-        let address = |(id, port): (u64, &TcpListener)| Ok((NodeId(id), port.local_addr()?.to_string()));
+        let folder =
+            std::env::temp_dir().join(format!("squall-three-nodes-{}", std::process::id()));
+        // All ports are bound at once, so that they differ. Another program may still take one
+        // before the server does. The server then reports an error.
+        let ports: Vec<TcpListener> =
+            NODES.iter().map(|_| TcpListener::bind("127.0.0.1:0")).collect::<Result<_, _>>()?;
+        let address =
+            |(id, port): (u64, &TcpListener)| Ok((NodeId(id), port.local_addr()?.to_string()));
         let addresses = NODES.into_iter().zip(&ports).map(address).collect::<Outcome<_>>()?;
         drop(ports);
         let mut cluster = Self { folder, addresses, children: BTreeMap::new() };
@@ -124,7 +144,11 @@ impl Cluster {
 
     fn spawn(&mut self, mode: &str, id: u64) -> Outcome<()> {
         let mut command = Command::new(std::env::current_exe()?);
-        command.arg(mode).arg(id.to_string()).arg(self.folder.join(format!("node-{id}"))).args(self.addresses.values());
+        command
+            .arg(mode)
+            .arg(id.to_string())
+            .arg(self.folder.join(format!("node-{id}")))
+            .args(self.addresses.values());
         self.children.insert(id, command.stdin(Stdio::piped()).spawn()?);
         Ok(())
     }
@@ -149,7 +173,9 @@ impl Writers {
         let names = (1..).map(|number| format!("w{writer}-{number}"));
         for name in names.take_while(|_| !self.stop.load(Ordering::Relaxed)) {
             let (key, value) = (Bytes::from(name.clone()), Bytes::from(format!("value of {name}")));
-            self.client.command(Operation::Put { key: key.clone(), value: value.clone() }.encode()).await?;
+            self.client
+                .command(Operation::Put { key: key.clone(), value: value.clone() }.encode())
+                .await?;
             self.acknowledged.lock().map_err(|_| "a writer panicked")?.push((key, value));
         }
         Ok(())
@@ -174,7 +200,10 @@ impl Writers {
         for (key, value) in acknowledged {
             let found = self.read(key.clone()).await?;
             if found != Some(Answer::Value(Some(value.clone()))) {
-                return Err(format!("found {found:?} at {key:?}, expected {value:?}, which was acknowledged").into());
+                return Err(format!(
+                    "found {found:?} at {key:?}, expected {value:?}, which was acknowledged"
+                )
+                .into());
             }
         }
         Ok(())
@@ -183,16 +212,21 @@ impl Writers {
 
 async fn orchestrate() -> Outcome<()> {
     let mut cluster = Cluster::start()?;
-    let client = ClusterClient::new(Native::without_disk(), CLUSTER, &cluster.addresses).within(TIMEOUT);
-    let writers = Arc::new(Writers { client, acknowledged: Mutex::default(), stop: AtomicBool::new(false) });
+    let client =
+        ClusterClient::new(Native::without_disk(), CLUSTER, &cluster.addresses).within(TIMEOUT);
+    let writers =
+        Arc::new(Writers { client, acknowledged: Mutex::default(), stop: AtomicBool::new(false) });
     let first = writers.leader().await?;
     println!("node {first} leads");
 
-    let tasks: Vec<_> = (0..WRITERS).map(|writer| tokio::spawn(Arc::clone(&writers).write(writer))).collect();
+    let tasks: Vec<_> =
+        (0..WRITERS).map(|writer| tokio::spawn(Arc::clone(&writers).write(writer))).collect();
     let (before, since) = (writers.count(), Instant::now());
     tokio::time::sleep(STRETCH).await;
     let rate = (writers.count() - before) as u128 * 1_000_000 / since.elapsed().as_micros().max(1);
-    println!("{rate} writes per second acknowledged by {WRITERS} writers, each synced on a majority");
+    println!(
+        "{rate} writes per second acknowledged by {WRITERS} writers, each synced on a majority"
+    );
 
     cluster.kill(first)?;
     let after_kill = writers.count();
@@ -206,9 +240,13 @@ async fn orchestrate() -> Outcome<()> {
 
     // Without the third node, every quorum needs the restarted one.
     let second = writers.leader().await?;
-    let third = NODES.into_iter().find(|id| *id != first && *id != second).ok_or("no third node")?;
+    let third =
+        NODES.into_iter().find(|id| *id != first && *id != second).ok_or("no third node")?;
     cluster.kill(third)?;
-    println!("node {first} was started from its folder; node {third} was killed, so that every quorum needs node {first}");
+    println!(
+        "node {first} was started from its folder; node {third} was killed, so that every quorum \
+         needs node {first}"
+    );
     tokio::time::sleep(STRETCH).await;
     writers.stop.store(true, Ordering::Relaxed);
     for task in tasks {
@@ -225,7 +263,10 @@ async fn orchestrate() -> Outcome<()> {
     writers.read_back(&acknowledged).await?;
     println!("all {} acknowledged values were read back from node {reader}", acknowledged.len());
     if reader == first {
-        return Err(format!("found node {first} leading again, expected another node to answer the reads").into());
+        return Err(format!(
+            "found node {first} leading again, expected another node to answer the reads"
+        )
+        .into());
     }
     Ok(())
 }

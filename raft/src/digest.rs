@@ -1,6 +1,7 @@
 //! A fast 64-bit digest: prefix hashes of logs and digests of state machines.
 //!
-//! It detects accidental differences, not attacks. Snapshots hold digests and members compare them, so it never changes.
+//! It detects accidental differences, not attacks. Snapshots hold digests and members compare them,
+//! so it never changes.
 //! Read next: [`crate::log_view`].
 
 use crate::hash_encoding::{HashEncode, Sink, tagged_pair_with};
@@ -47,11 +48,12 @@ impl Digest {
     }
 }
 
-/// Prefix hash of a log up to an entry. `before` is the prefix hash up to the preceding entry; `payload_digest` is
-/// [`Payload::digest`](crate::entry::Payload::digest).
+/// Prefix hash of a log up to an entry. `before` is the prefix hash up to the preceding entry;
+/// `payload_digest` is [`Payload::digest`](crate::entry::Payload::digest).
 ///
-/// It is the exclusive or of one digest per entry. So a log can be hashed from any entry on, and all its hashes are
-/// corrected by one constant as soon as one of them is known ([`crate::log_view::LogView::know_hash`]).
+/// It is the exclusive or of one digest per entry. So a log can be hashed from any entry on, and
+/// all its hashes are corrected by one constant as soon as one of them is known
+/// ([`crate::log_view::LogView::know_hash`]).
 #[inline]
 #[must_use]
 pub fn prefix_hash(before: u64, id: LogId, payload_digest: u64) -> u64 {
@@ -68,15 +70,16 @@ const fn low(wide: u128) -> u64 {
 }
 
 impl Digest {
-    /// Takes two words with one multiplication. The rotated old state is added so that a factor of zero does not erase
-    /// the earlier input.
+    /// Takes two words with one multiplication. The rotated old state is added so that a factor of
+    /// zero does not erase the earlier input.
     #[inline]
     fn pair(&mut self, pair: u128) {
         let wide = u128::from(self.0 ^ low(pair)) * u128::from(low(pair >> 64) ^ MULTIPLIER);
         self.0 = (low(wide) ^ low(wide >> 64)).wrapping_add(self.0.rotate_left(23));
     }
 
-    /// A string of 48 bytes that begins with `head`, and has the same effect on this digest as `value`.
+    /// A string of 48 bytes that begins with `head`, and has the same effect on this digest as
+    /// `value`.
     pub(crate) fn stand_in(self, head: &[u8; 32], value: &[u8]) -> Vec<u8> {
         let (mut goal, mut begun) = (self, self);
         goal.bytes(value);
@@ -87,9 +90,11 @@ impl Digest {
         [&head[..], &first.to_le_bytes(), &(MULTIPLIER ^ 1).to_le_bytes()].concat()
     }
 
-    /// Takes a long string in four independent lanes. Within a lane, each multiplication waits for the one before it.
+    /// Takes a long string in four independent lanes. Within a lane, each multiplication waits for
+    /// the one before it.
     fn lanes(&mut self, value: &[u8]) {
-        let mut lanes = [1, 2, 3, 4].map(|lane| Self(self.0.rotate_left(16 * lane) ^ u64::from(lane)));
+        let mut lanes =
+            [1, 2, 3, 4].map(|lane| Self(self.0.rotate_left(16 * lane) ^ u64::from(lane)));
         let mut take = |block: &[u8; 64]| {
             let (pairs, _) = block.as_chunks::<16>();
             for (lane, pair) in lanes.iter_mut().zip(pairs) {
@@ -125,15 +130,18 @@ impl Sink for Digest {
             self.pair(u128::from_le_bytes(*pair));
         }
         if !rest.is_empty() {
-            // The last 16 bytes may overlap with the pair before them, because copying only the rest would cost a
-            // function call. The length is part of the digest, so the overlap causes no collision.
-            let last = value.last_chunk().map_or_else(|| short(rest), |pair| u128::from_le_bytes(*pair));
+            // The last 16 bytes may overlap with the pair before them, because copying only the
+            // rest would cost a function call. The length is part of the digest, so the overlap
+            // causes no collision.
+            let last =
+                value.last_chunk().map_or_else(|| short(rest), |pair| u128::from_le_bytes(*pair));
             self.pair(last);
         }
     }
 }
 
-/// One to fifteen bytes as a number, read by overlapping loads. Different strings of equal length give different numbers.
+/// One to fifteen bytes as a number, read by overlapping loads. Different strings of equal length
+/// give different numbers.
 #[inline]
 fn short(bytes: &[u8]) -> u128 {
     if let (Some(first), Some(last)) = (bytes.first_chunk(), bytes.last_chunk()) {

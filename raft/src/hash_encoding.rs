@@ -1,7 +1,7 @@
 //! The canonical encoding: every field, little-endian, lengths before variable parts.
 //!
-//! Trace hashes are computed over this encoding. So different values must encode differently, on every platform and in
-//! every build. It is not a transport format: nothing decodes it.
+//! Trace hashes are computed over this encoding. So different values must encode differently, on
+//! every platform and in every build. It is not a transport format: nothing decodes it.
 //! Read next: [`crate::process`].
 
 use bytes::Bytes;
@@ -15,7 +15,8 @@ pub trait Sink {
     /// Takes an integer (eight bytes, little-endian).
     fn u64(&mut self, value: u64);
 
-    /// Takes two integers. A sink may mix them in one step; the result may then differ from two single calls.
+    /// Takes two integers. A sink may mix them in one step; the result may then differ from two
+    /// single calls.
     #[inline]
     fn pair(&mut self, first: u64, second: u64) {
         self.u64(first);
@@ -42,9 +43,9 @@ const WIDE: u64 = 0x80;
 
 /// Writes a tag and a number, in one word if the number is small.
 ///
-/// The cost of a trace hash grows with the number of words, and nearly all numbers are small. The wide form starts with
-/// a different word, so different values never encode alike. This holds as long as each tag is used with only one of
-/// [`tagged`] and [`tagged_pair`].
+/// The cost of a trace hash grows with the number of words, and nearly all numbers are small. The
+/// wide form starts with a different word, so different values never encode alike. This holds as
+/// long as each tag is used with only one of [`tagged`] and [`tagged_pair`].
 ///
 /// ```
 /// use squall_raft::hash_encoding::tagged;
@@ -76,7 +77,8 @@ pub fn tagged_pair<S: Sink>(sink: &mut S, tag: u64, a: u64, b: u64) {
     }
 }
 
-/// A separate function, because [`tagged_pair`] is inlined for each kind of event and must stay small.
+/// A separate function, because [`tagged_pair`] is inlined for each kind of event and must stay
+/// small.
 #[cold]
 fn wide_pair<S: Sink>(sink: &mut S, tag: u64, a: u64, b: u64) {
     sink.u64(tag | WIDE);
@@ -98,7 +100,11 @@ pub fn tagged_pair_with<S: Sink>(sink: &mut S, tag: u64, a: u64, b: u64, word: u
 
 /// Like two calls of [`tagged_pair`]; in one step if all numbers are small.
 #[inline(always)]
-pub fn tagged_pairs<S: Sink>(sink: &mut S, (tag, a, b): (u64, u64, u64), (other, c, d): (u64, u64, u64)) {
+pub fn tagged_pairs<S: Sink>(
+    sink: &mut S,
+    (tag, a, b): (u64, u64, u64),
+    (other, c, d): (u64, u64, u64),
+) {
     debug_assert!(tag < WIDE && other < WIDE);
     if (a | b | c | d) < NARROW {
         sink.pair(narrow(tag, a, b), narrow(other, c, d));

@@ -4,15 +4,20 @@
 //!
 //! # The engine below
 //!
-//! Every decision is a deterministic state machine. Inputs, local time and randomness are arguments. Messages, disk operations and
-//! answers are returned values. The state machines use no async, thread, clock, socket or file, so the same code serves in
-//! production and runs in simulation. A thin driver carries out the returned values (`server`, a feature).
+//! Every decision is a deterministic state machine. Inputs, local time and randomness are
+//! arguments. Messages, disk operations and answers are returned values. The state machines use no
+//! async, thread, clock, socket or file, so the same code serves in production and runs in
+//! simulation. A thin driver carries out the returned values (`server`, a feature).
 //!
-//! Not here: simulated worlds (`squall-sim`) and checkers of histories (`squall-checkers`). These pages leave the inner
-//! modules out. Their sources are best read in the order of their declaration.
+//! Not here: simulated worlds (`squall-sim`) and checkers of histories (`squall-checkers`). These
+//! pages leave the inner modules out. Their sources are best read in the order of their
+//! declaration.
 
 #![cfg_attr(docsrs, feature(doc_cfg))]
-#![cfg_attr(all(feature = "mutants", feature = "driver"), expect(clippy::disallowed_macros, reason = "the mutant of a handle"))]
+#![cfg_attr(
+    all(feature = "mutants", feature = "driver"),
+    expect(clippy::disallowed_macros, reason = "the mutant of a handle")
+)]
 
 #[macro_use]
 mod mutant_switch;
@@ -76,8 +81,9 @@ pub mod server;
 
 #[cfg(all(feature = "driver", not(unix)))]
 compile_error!(
-    "the feature `server` of squall-raft needs Unix, because its log relies on how Unix syncs, renames and locks files; \
-     on Windows, build in WSL or a container, or use the engine without this feature"
+    "the feature `server` of squall-raft needs Unix, because its log relies on how Unix syncs, \
+     renames and locks files; on Windows, build in WSL or a container, or use the engine without \
+     this feature"
 );
 
 #[cfg(feature = "mutants")]
@@ -92,12 +98,16 @@ pub use node::{Node, NodeConfig};
 #[doc(hidden)]
 pub use server::handle::encoding::stored as value_encoding;
 #[cfg(all(feature = "driver", unix))]
-pub use server::{Server, ServerConfig, cluster::ClusterClient, files::Folder, native::Native, tap::Tracing};
+pub use server::{
+    Server, ServerConfig, cluster::ClusterClient, files::Folder, native::Native, tap::Tracing,
+};
 #[cfg(all(feature = "driver", unix))]
 #[doc(inline)]
 pub use server::{
     cluster::{Failure, Snapshot, Who},
-    handle::{BuildError, Builder, Consistency, Done, Event, Leadership, Machine, Overflow, Raft, Raw},
+    handle::{
+        BuildError, Builder, Consistency, Done, Event, Leadership, Machine, Overflow, Raft, Raw,
+    },
 };
 pub use status::Status;
 pub use types::{ClusterId, LogIndex, NodeId, Term};

@@ -1,15 +1,17 @@
-//! The table of limits, and how often each has bound since the boot. The counts show operators what holds a node back.
+//! The table of limits, and how often each has bound since the boot. The counts show operators what
+//! holds a node back.
 //!
-//! A limit that rejects requests is counted for each request. A limit that delays something is counted each time the delay
-//! begins, so a pipeline that stays full counts once.
+//! A limit that rejects requests is counted for each request. A limit that delays something is
+//! counted each time the delay begins, so a pipeline that stays full counts once.
 //! Not here: the relations between limits ([`crate::config::Limits::validate`]).
 
 use std::fmt;
 
 /// Hands the table of limits to a macro.
 ///
-/// A row has a description, the field with type and default, the valid range, the value that bounds nothing, and the effect of
-/// the limit. [`Limits`](crate::config::Limits), [`Limit`] and the settings of simulated runs are made from it.
+/// A row has a description, the field with type and default, the valid range, the value that bounds
+/// nothing, and the effect of the limit. [`Limits`](crate::config::Limits), [`Limit`] and the
+/// settings of simulated runs are made from it.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! with_limits {
@@ -19,9 +21,10 @@ macro_rules! with_limits {
             inflight_appends_max: u32 = 256, 1 to 1 << 20, off 1 << 20;
             InflightAppends: "A follower is sent nothing more until it has acknowledged an append.",
 
-            /// Payload bytes in flight to one follower, at which no further append leaves, so that they are exceeded by one append at
-            /// most. Default 16 MiB: a round trip of 10 ms at 10 Gbit/s, and far less than 256 appends of full size would keep in
-            /// memory for a follower that hangs.
+            /// Payload bytes in flight to one follower, at which no further append leaves, so that
+            /// they are exceeded by one append at most. Default 16 MiB: a round trip of 10 ms at 10
+            /// Gbit/s, and far less than 256 appends of full size would keep in memory for a
+            /// follower that hangs.
             inflight_bytes_max: u64 = 16 << 20, 1 to 1 << 30, off 1 << 30;
             InflightBytes: "The same for bytes.",
 
@@ -37,16 +40,18 @@ macro_rules! with_limits {
             command_bytes_max: u64 = 1 << 20, 1 to 64 << 20, off 64 << 20;
             CommandBytes: "A command was turned away: it is too large.",
 
-            /// Payload bytes that a leader holds uncommitted or not applied before it answers *busy*. Default 64 MiB.
+            /// Payload bytes that a leader holds uncommitted or not applied before it answers
+            /// *busy*. Default 64 MiB.
             uncommitted_bytes_max: u64 = 64 << 20, 1 to 1 << 30, off 1 << 30;
-            UncommittedBytes: "A command was turned away: too much is not committed or not applied yet.",
+            UncommittedBytes:
+                "A command was turned away: too much is not committed or not applied yet.",
 
             /// Reads that wait for a round before a leader answers *busy*. Default 4,096.
             pending_reads_max: u32 = 4_096, 1 to 1 << 20, off 1 << 20;
             PendingReads: "A read was turned away: too many wait.",
 
-            /// Commands that a follower has passed on and not seen applied; those beyond are refused with the
-            /// leader's name. Default 1,024.
+            /// Commands that a follower has passed on and not seen applied; those beyond are
+            /// refused with the leader's name. Default 1,024.
             forwards_max: u32 = 1_024, 1 to 1 << 20, off 1;
             Forwards: "A command was not passed on: too many were, and are not settled.",
 
@@ -58,8 +63,9 @@ macro_rules! with_limits {
             session_answers_max: u32 = 128, 1 to 1 << 20, off 1 << 20;
             SessionAnswers: "A cached answer gave way to a new one of its session.",
 
-            /// Durable payload bytes of the log that stay in memory. Older ones are read back from the disk when they are needed,
-            /// and a quarter of the cache is for those. Default 64 MiB: enough for a follower that was away for some seconds.
+            /// Durable payload bytes of the log that stay in memory. Older ones are read back from
+            /// the disk when they are needed, and a quarter of the cache is for those. Default 64
+            /// MiB: enough for a follower that was away for some seconds.
             log_cache_bytes_max: u64 = 64 << 20, 0 to 1 << 30, off 1 << 30;
             LogCacheBytes: "Payloads of the log were let go, to be read back when they are needed.",
         }
@@ -106,7 +112,8 @@ macro_rules! limits {
         impl Limits {
             /// The first limit that is below its least value, as a path, with both.
             pub(crate) fn too_low(&self) -> Option<(&'static str, u64, u64)> {
-                let all = [$((concat!("limits.", stringify!($field)), u64::from(self.$field), $least),)*];
+                let all =
+                    [$((concat!("limits.", stringify!($field)), u64::from(self.$field), $least),)*];
                 all.into_iter().find(|(_, found, least)| found < least)
             }
         }

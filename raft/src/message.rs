@@ -1,7 +1,8 @@
 //! The messages between members of a cluster: an envelope of one fixed shape, and a body.
 //!
-//! The table at the end describes each kind of message beside its variant. A new kind needs three more changes: its tag
-//! and its row in the network format ([`crate::server`], `wire/message.rs`), and its arm in `Core::on_message`.
+//! The table at the end describes each kind of message beside its variant. A new kind needs three
+//! more changes: its tag and its row in the network format ([`crate::server`], `wire/message.rs`),
+//! and its arm in `Core::on_message`.
 //! Not here: the handling of messages (`core`); the bytes on a socket.
 
 use std::{fmt, mem};
@@ -35,14 +36,15 @@ pub struct Envelope {
     pub to: Peer,
     /// The sender's term.
     pub term: Term,
-    /// Tells the sender's boots apart. A [`Node`](crate::node::Node) draws a number for it, because a copy of its folder would
-    /// count the same boots.
+    /// Tells the sender's boots apart. A [`Node`](crate::node::Node) draws a number for it, because
+    /// a copy of its folder would count the same boots.
     pub boot: BootNumber,
-    /// The leader's replication session with this follower; echoed in answers. A leader opens a new session when it
-    /// restarts replication. Rejections and gaps that are reported in older sessions are then ignored.
+    /// The leader's replication session with this follower; echoed in answers. A leader opens a new
+    /// session when it restarts replication. Rejections and gaps that are reported in older
+    /// sessions are then ignored.
     pub session: u32,
-    /// The leader's latest heartbeat round; echoed in answers. An answer confirms the leadership for every read that
-    /// waited for this round or an earlier one.
+    /// The leader's latest heartbeat round; echoed in answers. An answer confirms the leadership
+    /// for every read that waited for this round or an earlier one.
     pub round: u64,
 }
 
@@ -135,8 +137,9 @@ macro_rules! messages {
     )*) => {
         /// The content of a message.
         #[derive(Clone, Debug, PartialEq, Eq)]
-        // A narrower tag would share a machine word with the small fields of some kinds. Each move would then copy that
-        // word in pieces and stall (3 to 4 % of a run, together with `Observation`).
+        // A narrower tag would share a machine word with the small fields of some kinds. Each move
+        // would then copy that word in pieces and stall (3 to 4 % of a run, together with
+        // `Observation`).
         #[repr(u64)]
         #[non_exhaustive]
         pub enum Body {
@@ -154,7 +157,8 @@ macro_rules! messages {
                 match self { $(Self::$name { .. } => $kind,)* }
             }
 
-            /// The lowest term in which this kind can be sent. In term 0, before the first election, there are only pre-votes.
+            /// The lowest term in which this kind can be sent. In term 0, before the first
+            /// election, there are only pre-votes.
             #[must_use]
             pub const fn first_term(&self) -> Term {
                 match self { $(Self::$name { .. } => Term($first),)* }
@@ -177,7 +181,8 @@ macro_rules! messages {
                 match self { $(Self::$name { $($field,)* } => $names,)* }
             }
 
-            /// True if the numbers are consistent with each other and with the sender's term. The log is not consulted.
+            /// True if the numbers are consistent with each other and with the sender's term. The
+            /// log is not consulted.
             #[inline]
             pub(crate) fn is_well_formed(&self, of: Term) -> bool {
                 match self { $(Self::$name { $($field,)* } => { let $term = of; $fits })* }
@@ -195,13 +200,19 @@ macro_rules! messages {
                 match self { $(Self::$name { $($field,)* } => $promise,)* }
             }
 
-            /// The answer to a sender with an earlier term, so that it learns the present one. Answers themselves get none.
+            /// The answer to a sender with an earlier term, so that it learns the present one.
+            /// Answers themselves get none.
             pub(crate) fn told_if_late(&self) -> Option<Self> {
                 match self { $(Self::$name { $($field,)* } => $late,)* }
             }
 
             fn says(&self, envelope: &Envelope, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                match self { $(Self::$name { $($field,)* } => { let ($envelope, $f) = (envelope, f); $says })* }
+                match self {
+                    $(
+                        Self::$name { $($field,)* } =>
+                            { let ($envelope, $f) = (envelope, f); $says }
+                    )*
+                }
             }
 
             #[inline(always)] // It has a single call site.
@@ -222,14 +233,19 @@ impl Message {
 
 impl Label for Message {
     fn label(&self) -> MessageLabel {
-        MessageLabel { kind: self.body.kind(), term: self.envelope.term.0, last_index: self.body.about().0 }
+        MessageLabel {
+            kind: self.body.kind(),
+            term: self.envelope.term.0,
+            last_index: self.body.about().0,
+        }
     }
 
     fn lane(&self) -> Lane {
         match self.body.carried() {
             Carried::Entries(entries) if !entries.is_empty() => Lane::Bulk,
             Carried::Command(_) => Lane::Bulk,
-            // An append without entries asks whether earlier ones have arrived, so it must not overtake them.
+            // An append without entries asks whether earlier ones have arrived, so it must not
+            // overtake them.
             Carried::Entries(_) if matches!(self.body, Body::Append { .. }) => Lane::Bulk,
             Carried::Entries(_) | Carried::Nothing => Lane::Control,
         }
@@ -247,7 +263,8 @@ impl fmt::Display for Message {
 impl HashEncode for Envelope {
     #[inline(always)] // It has a single call site.
     fn encode<S: Sink>(&self, sink: &mut S) {
-        let incarnations = u64::from(self.from.incarnation.0) << 32 | u64::from(self.to.incarnation.0);
+        let incarnations =
+            u64::from(self.from.incarnation.0) << 32 | u64::from(self.to.incarnation.0);
         sink.pair(self.cluster.0, u64::from(self.boot.0) << 32 | u64::from(self.session));
         let parties = (u64::from(incarnations != 0), self.from.node.0, self.to.node.0);
         tagged_pairs(sink, parties, (0, self.term.0, self.round));
@@ -267,7 +284,8 @@ impl HashEncode for Message {
 
 fn is_consecutive(prev: LogId, entries: &Entries) -> bool {
     let mut before = prev;
-    entries.iter().all(|entry| follows(mem::replace(&mut before, entry.id), entry.id)) && (prev.index.0 > 0 || prev.term.0 == 0)
+    entries.iter().all(|entry| follows(mem::replace(&mut before, entry.id), entry.id))
+        && (prev.index.0 > 0 || prev.term.0 == 0)
 }
 
 fn follows(before: LogId, next: LogId) -> bool {
@@ -275,8 +293,8 @@ fn follows(before: LogId, next: LogId) -> bool {
 }
 
 messages! {
-    /// A node that wants to campaign asks whether it would get the vote (thesis, §9.6). Neither side promises or writes
-    /// anything.
+    /// A node that wants to campaign asks whether it would get the vote (thesis, §9.6). Neither
+    /// side promises or writes anything.
     RequestPreVote {
         /// The term of the proposed election. The envelope has the sender's present term.
         proposed: Term,
@@ -304,12 +322,16 @@ messages! {
         carries: Carried::Nothing,
         about: LogIndex(0),
         names: (Term(0), LogIndex(0)),
-        // Only a refusal may refer to another term, because it may come from a voter with a higher term.
+        // Only a refusal may refer to another term, because it may come from a voter with a higher
+        // term.
         fits(term): !granted || *proposed == term.next(),
-        claims(sender): if *granted { Claim::AskedForVote { is_pre_vote: true } } else { Claim::Nothing },
+        claims(sender):
+            if *granted { Claim::AskedForVote { is_pre_vote: true } } else { Claim::Nothing },
         promises: Promise::Nothing,
         told_if_late: None,
-        says(envelope, f): write!(f, " for t{proposed} {}", if *granted { "granted" } else { "refused" }),
+        says(envelope, f): write!(
+            f, " for t{proposed} {}", if *granted { "granted" } else { "refused" }
+        ),
         hashed(sink): tagged_pair(sink, 8, proposed.0, u64::from(*granted)),
     }
 
@@ -338,7 +360,8 @@ messages! {
         about: LogIndex(0),
         names: (Term(0), LogIndex(0)),
         fits(term): true,
-        claims(sender): if *granted { Claim::AskedForVote { is_pre_vote: false } } else { Claim::Nothing },
+        claims(sender):
+            if *granted { Claim::AskedForVote { is_pre_vote: false } } else { Claim::Nothing },
         promises: if *granted { Promise::Vote } else { Promise::Nothing },
         told_if_late: None,
         says(envelope, f): f.write_str(if *granted { " granted" } else { " refused" }),
@@ -406,8 +429,9 @@ messages! {
         hashed(sink): { tagged(sink, 4, prev.0); hint.encode(sink) },
     }
 
-    /// A follower forwards a client's command to its leader. A receiver that does not lead drops it, so a command is
-    /// forwarded only once. The sender learns the outcome when it applies the command itself.
+    /// A follower forwards a client's command to its leader. A receiver that does not lead drops
+    /// it, so a command is forwarded only once. The sender learns the outcome when it applies the
+    /// command itself.
     Forward {
         /// The command, as the applier will get it.
         command: Bytes,
@@ -423,7 +447,8 @@ messages! {
         hashed(sink): { tagged(sink, 9, command.len() as u64); sink.bytes(command) },
     }
 
-    /// The leader sends a part of a snapshot, because its log no longer has the entries that the follower needs.
+    /// The leader sends a part of a snapshot, because its log no longer has the entries that the
+    /// follower needs.
     Snapshot {
         /// The part.
         part: Box<SnapshotPart>,
@@ -435,7 +460,14 @@ messages! {
         claims(sender): Claim::Nothing,
         promises: Promise::Nothing,
         told_if_late: Some(Self::HeartbeatAck { tail: LogIndex(0), matched: LogIndex(0) }),
-        says(envelope, f): write!(f, " up to {}, bytes {} to {} of {}", part.last, part.offset, part.end(), part.file_bytes),
+        says(envelope, f): write!(
+            f,
+            " up to {}, bytes {} to {} of {}",
+            part.last,
+            part.offset,
+            part.end(),
+            part.file_bytes
+        ),
         hashed(sink): {
             tagged_pair(sink, 10, part.last.term.0, part.last.index.0);
             sink.pair(part.offset, part.file_bytes);
@@ -449,8 +481,9 @@ messages! {
         last: LogId,
         /// The offset of the part that it wants next.
         offset: u64,
-        /// True if the follower had the whole file and could not read it. The leader must make another one. Without a snapshot in
-        /// flight: the follower cannot apply `last`, because the entry is damaged on its disk.
+        /// True if the follower had the whole file and could not read it. The leader must make
+        /// another one. Without a snapshot in flight: the follower cannot apply `last`, because the
+        /// entry is damaged on its disk.
         damaged: bool,
     } = "snapshot-ack" since term 1 {
         carries: Carried::Nothing,
@@ -460,8 +493,16 @@ messages! {
         claims(sender): Claim::Sent(LogIndex(0)),
         promises: Promise::Nothing,
         told_if_late: None,
-        says(envelope, f): write!(f, " up to {last}, {}", if *damaged { "damaged".into() } else { format!("byte {offset} next") }),
-        hashed(sink): { tagged_pair(sink, 11, last.term.0, last.index.0); sink.pair(*offset, u64::from(*damaged)) },
+        says(envelope, f): write!(
+            f,
+            " up to {last}, {}",
+            if *damaged { "damaged".into() } else { format!("byte {offset} next") }
+        ),
+        hashed(sink): {
+            tagged_pair(
+                sink, 11, last.term.0, last.index.0
+            ); sink.pair(*offset, u64::from(*damaged))
+        },
     }
 
     /// The follower takes parts of a snapshot before it has answered the ones before them.
@@ -484,8 +525,8 @@ messages! {
 
     /// The leader shows that it is alive.
     Heartbeat {
-        /// The index up to which the follower may commit: `min(commit, matched)`. So it never covers an entry that the
-        /// follower might hold in another version.
+        /// The index up to which the follower may commit: `min(commit, matched)`. So it never
+        /// covers an entry that the follower might hold in another version.
         commit: LogIndex,
     } = "heartbeat" since term 1 {
         carries: Carried::Nothing,
@@ -501,18 +542,21 @@ messages! {
 
     /// The answer to a heartbeat.
     HeartbeatAck {
-        /// The last index up to which the follower's log, durable or not, equals this leader's. It reveals lost
-        /// appends, and never counts towards a commit.
+        /// The last index up to which the follower's log, durable or not, equals this leader's. It
+        /// reveals lost appends, and never counts towards a commit.
         tail: LogIndex,
-        /// The last index that is equal and durable, as in [`Body::Appended`]. It replaces a lost acknowledgement.
+        /// The last index that is equal and durable, as in [`Body::Appended`]. It replaces a lost
+        /// acknowledgement.
         matched: LogIndex,
     } = "heartbeat-ack" since term 1 {
         carries: Carried::Nothing,
         about: *tail,
         names: (Term(0), *tail.max(matched)),
         fits(term): matched <= tail,
-        // With zeros only, this is the answer to a sender with an earlier term. Its receiver may have any role by now.
-        claims(sender): if tail.0 > 0 || sender.round > 0 { Claim::Sent(*matched) } else { Claim::Nothing },
+        // With zeros only, this is the answer to a sender with an earlier term. Its receiver may
+        // have any role by now.
+        claims(sender):
+            if tail.0 > 0 || sender.round > 0 { Claim::Sent(*matched) } else { Claim::Nothing },
         promises: Promise::Log(*matched),
         told_if_late: None,
         says(envelope, f): write!(f, " round {}, tail {tail}, durable {matched}", envelope.round),
@@ -533,7 +577,8 @@ messages! {
         hashed(sink): tagged(sink, 14, 0),
     }
 
-    /// As [`Body::RequestVote`], of a candidate whose leader has handed over. The receiver may still hear that leader.
+    /// As [`Body::RequestVote`], of a candidate whose leader has handed over. The receiver may
+    /// still hear that leader.
     RequestHandedVote {
         /// The candidate's last entry.
         last: LogId,
@@ -549,7 +594,8 @@ messages! {
         hashed(sink): tagged_pair(sink, 15, last.term.0, last.index.0),
     }
 
-    /// A follower asks its leader up to which entry it must apply the log before it may answer reads.
+    /// A follower asks its leader up to which entry it must apply the log before it may answer
+    /// reads.
     RequestReadIndex {
         /// The number of the question.
         number: u64,
@@ -594,7 +640,9 @@ messages! {
         fits(term): first.index.0 > 0 && first.term.0 > 0,
         claims(sender): Claim::Nothing,
         promises: Promise::Nothing,
-        told_if_late: Some(Self::Entries { first: *first, lacks: false, entries: Entries::default() }),
+        told_if_late: Some(
+            Self::Entries { first: *first, lacks: false, entries: Entries::default() }
+        ),
         says(envelope, f): write!(f, " from {first} on"),
         hashed(sink): tagged_pair(sink, 12, first.term.0, first.index.0),
     }
@@ -624,12 +672,17 @@ messages! {
             None => write!(f, " {first}: {}", if *lacks { "lacked" } else { "no help" }),
         },
         hashed(sink): {
-            tagged_pairs(sink, (13, first.term.0, first.index.0), (0, u64::from(*lacks), entries.len() as u64));
+            tagged_pairs(
+                sink,
+                (13, first.term.0, first.index.0),
+                (0, u64::from(*lacks), entries.len() as u64)
+            );
             entries.iter().for_each(|entry| entry.encode(sink));
         },
     }
 
-    /// A member shows who it is. The [`Node`](crate::node::Node) takes it, and a core alone ignores it. It has no term.
+    /// A member shows who it is. The [`Node`](crate::node::Node) takes it, and a core alone ignores
+    /// it. It has no term.
     Greeting {
         /// The content.
         greeting: Box<Greeting>,

@@ -1,4 +1,5 @@
-//! The macro `mutant!`, which marks the place of a deliberate bug. Readers of the engine can skip each use.
+//! The macro `mutant!`, which marks the place of a deliberate bug. Readers of the engine can skip
+//! each use.
 //!
 //! | form | while the mutant is active | otherwise |
 //! | --- | --- | --- |
@@ -6,8 +7,9 @@
 //! | `mutant!(config, Name, variable = value);` | shadows the variable | nothing |
 //! | `mutant!(config, Name, expression);` | evaluates the expression | nothing |
 //!
-//! `config` is any value whose field `bug` has the active mutant. Handles and clients have no such value, so their
-//! `mutant!(Name)` asks the thread. Without the feature `mutants`, no faulty value or expression is compiled.
+//! `config` is any value whose field `bug` has the active mutant. Handles and clients have no such
+//! value, so their `mutant!(Name)` asks the thread. Without the feature `mutants`, no faulty value
+//! or expression is compiled.
 //! Not here: the names (`mutants.rs`).
 
 #[cfg(feature = "mutants")]

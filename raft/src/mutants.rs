@@ -1,7 +1,9 @@
-//! Mutants: deliberate bugs, mostly of real systems, to measure how well the simulator and the checkers find bugs.
+//! Mutants: deliberate bugs, mostly of real systems, to measure how well the simulator and the
+//! checkers find bugs.
 //!
-//! Compiled only with the feature `mutants`. At most one is active in a node. It is chosen at run time, so one build serves for all of
-//! them. Records, flags and the catalogue (`sim/docs/mutants.md`) call a mutant by its id. The code calls it by its name, in the macro
+//! Compiled only with the feature `mutants`. At most one is active in a node. It is chosen at run
+//! time, so one build serves for all of them. Records, flags and the catalogue
+//! (`sim/docs/mutants.md`) call a mutant by its id. The code calls it by its name, in the macro
 //! `mutant!`.
 
 #[expect(deprecated, reason = "it stays for those who use it")]
@@ -78,7 +80,8 @@ mutants! {
     L20 BoundedBacktracking =
         "the search for the point of agreement is bounded, and begins again at the end",
     L21 StalePayloads =
-        "the log in memory keeps the payloads of truncated entries for those that take their places",
+        "the log in memory keeps the payloads of truncated entries for those that take their \
+         places",
     L22 AckBeforeTermFsync =
         "the answer to a heartbeat vouches for the log before its own term is durable",
     R01 ReadWithoutQuorum =
@@ -88,7 +91,8 @@ mutants! {
     D02 EntriesNotSynced =
         "the log is synced only when term or vote changed",
     D06 TornTailKept =
-        "what a torn write has left stays where it is, and the next frame is written over its beginning",
+        "what a torn write has left stays where it is, and the next frame is written over its \
+         beginning",
     D07 SegmentNamedEarly =
         "a segment has its name before it has a header",
     D08 FolderNotSynced =
@@ -206,7 +210,8 @@ mutants! {
     I05 FirstMembersFromSettings =
         "a folder takes its first members from the settings at each start",
     H01 TransferBlocksCommands =
-        "a leader refuses commands for the whole time limit of a transfer, however far behind its successor is",
+        "a leader refuses commands for the whole time limit of a transfer, however far behind its \
+         successor is",
     W02 WitnessPurgesEarly =
         "a witness purges entries that only one replica has",
     I06 StartsComparedByNumber =
@@ -220,7 +225,8 @@ mutants! {
     C04 ForwarderTakenForLeader =
         "a client takes a follower that forwards its barrier for the leader",
     C05 BarriersShareNumber =
-        "all barriers have one number, so a follower that forwards takes an earlier one for this one",
+        "all barriers have one number, so a follower that forwards takes an earlier one for this \
+         one",
     C06 PanickedQueryUnanswered =
         "a query that panics gets no answer",
     C07 EndedTooEarly =
@@ -311,7 +317,8 @@ impl Mutant {
     /// True if only scenarios that start handles can find the bug.
     #[must_use]
     pub const fn is_in_handle(self) -> bool {
-        matches!(self.id().as_bytes(), [b'C' | b'F' | b'J' | b'P' | b'U', ..]) || matches!(self, Self::I06)
+        matches!(self.id().as_bytes(), [b'C' | b'F' | b'J' | b'P' | b'U', ..])
+            || matches!(self, Self::I06)
     }
 
     /// Finds a mutant by its id, ignoring case.

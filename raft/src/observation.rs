@@ -1,7 +1,8 @@
 //! Typed events that a node reports about itself, for observers, checkers, metrics and traces.
 //!
-//! Observations are never log text, and they change nothing in the node. The table at the end describes each one beside
-//! its variant. Simulations evaluate them in one more place (`squall_sim::run`, `judge`).
+//! Observations are never log text, and they change nothing in the node. The table at the end
+//! describes each one beside its variant. Simulations evaluate them in one more place
+//! (`squall_sim::run`, `judge`).
 //! Read next: `core`, which makes most of them.
 
 use std::fmt;
@@ -85,10 +86,13 @@ observations! {
         /// Bytes of an incomplete write that were cut off.
         torn_bytes: u64,
     } for Audience::Operators("the log was read") => {
-        says(f): write!(f, "recovered term {term}, log up to {last}, {torn_bytes} torn bytes cut off"),
+        says(f): write!(
+            f, "recovered term {term}, log up to {last}, {torn_bytes} torn bytes cut off"
+        ),
         hashed(sink): {
             tagged(sink, 0, vote.map_or(0, |node| 1 + node.0));
-            [term.0, last.term.0, last.index.0, hash, torn_bytes].into_iter().for_each(|word| sink.u64(word));
+            [term.0, last.term.0, last.index.0, hash, torn_bytes]
+                .into_iter().for_each(|word| sink.u64(word));
         },
     }
 
@@ -236,12 +240,15 @@ observations! {
     QuorumLost {
         /// The leader's term, in which it stays.
         term: Term,
-    } for Audience::Warned("steps down: it has heard from no quorum for the longest election timeout") => {
+    } for Audience::Warned(
+        "steps down: it has heard from no quorum for the longest election timeout"
+    ) => {
         says(f): write!(f, "has heard from no quorum and gives term {term} up"),
         hashed(sink): tagged(sink, 13, term.0),
     }
 
-    /// A leader's own disk has pending writes and has completed none for too long. The leader steps down.
+    /// A leader's own disk has pending writes and has completed none for too long. The leader steps
+    /// down.
     LeaderDiskStalled {
         /// The leader's term, in which it stays.
         term: Term,
@@ -254,12 +261,15 @@ observations! {
     CampaignWithheld {
         /// The node's term.
         term: Term,
-    } for Audience::Warned("does not campaign: its disk has finished nothing for `timing.disk_stall`") => {
+    } for Audience::Warned(
+        "does not campaign: its disk has finished nothing for `timing.disk_stall`"
+    ) => {
         says(f): write!(f, "has a stalled disk and does not campaign in term {term}"),
         hashed(sink): tagged(sink, 16, term.0),
     }
 
-    /// A command that this node had forwarded to the leader was applied, and its client is answered.
+    /// A command that this node had forwarded to the leader was applied, and its client is
+    /// answered.
     ForwardSettled {
         /// The index of the entry.
         index: LogIndex,
@@ -342,7 +352,11 @@ observations! {
         /// True if it has two sets of voters.
         is_joint: bool,
     } for Audience::Operators("has other members from now on") => {
-        says(f): write!(f, "has {} members from entry {index} on", if is_joint { "old and new" } else { "other" }),
+        says(f): write!(
+            f,
+            "has {} members from entry {index} on",
+            if is_joint { "old and new" } else { "other" }
+        ),
         hashed(sink): tagged_pair(sink, 31, index.0, u64::from(is_joint)),
     }
 
@@ -364,11 +378,13 @@ observations! {
         hashed(sink): tagged_pair(sink, 23, last.term.0, last.index.0),
     }
 
-    /// The node has no whole snapshot of the entries that its log has lost, and waits for one from a leader.
+    /// The node has no whole snapshot of the entries that its log has lost, and waits for one from
+    /// a leader.
     StateLost {
         /// The last entry of the lost snapshot.
         last: LogId,
-    } for Audience::Warned("starts without a state, because its snapshot or its database is damaged; the leader must send another one") => {
+    } for Audience::Warned("starts without a state, because its snapshot or its database is \
+                            damaged; the leader must send another one") => {
         says(f): write!(f, "lacks the state up to {last}"),
         hashed(sink): tagged_pair(sink, 40, last.term.0, last.index.0),
     }
@@ -382,7 +398,8 @@ observations! {
         hashed(sink): tagged(sink, 24, through.0),
     }
 
-    /// The whole log was replaced by a leader's snapshot, because it lacked the snapshot's last entry.
+    /// The whole log was replaced by a leader's snapshot, because it lacked the snapshot's last
+    /// entry.
     LogReplaced {
         /// The last entry that the snapshot covers.
         last: LogId,
@@ -393,9 +410,10 @@ observations! {
         hashed(sink): tagged_pair_with(sink, 25, last.term.0, last.index.0, hash),
     }
 
-    /// An entry can be relied on again, because no entry before it is damaged any more: a snapshot has replaced them, or other members
-    /// had their payloads. It is reported for the snapshot's last entry or the first repaired one, and for each one after it. If a
-    /// truncation removes the last damage, it is reported for the new end of the log.
+    /// An entry can be relied on again, because no entry before it is damaged any more: a snapshot
+    /// has replaced them, or other members had their payloads. It is reported for the snapshot's
+    /// last entry or the first repaired one, and for each one after it. If a truncation removes the
+    /// last damage, it is reported for the new end of the log.
     Repaired {
         /// The entry.
         id: LogId,
@@ -437,14 +455,17 @@ observations! {
         hashed(sink): tagged(sink, 14, term.0),
     }
 
-    /// A follower lacks entries that it has acknowledged to this leader. The leader sends them again.
+    /// A follower lacks entries that it has acknowledged to this leader. The leader sends them
+    /// again.
     FollowerLostEntries {
         /// The follower.
         follower: NodeId,
         /// The highest index that it had acknowledged.
         acknowledged: LogIndex,
-    } for Audience::Warned("a follower has lost entries that it had acknowledged, and gets them again; check its disk") => {
-        says(f): write!(f, "finds that node {follower} has lost entries that it had acknowledged up to {acknowledged}"),
+    } for Audience::Warned("a follower has lost entries that it had acknowledged, and gets them \
+                            again; check its disk") => {
+        says(f): write!(f, "finds that node {follower} has lost entries that it had acknowledged \
+                            up to {acknowledged}"),
         hashed(sink): tagged_pair(sink, 60, follower.0, acknowledged.0),
     }
 
@@ -455,7 +476,9 @@ observations! {
         /// The `boot` in the envelopes of that start.
         start: Option<BootNumber>,
     } for Audience::Developers => {
-        says(f): write!(f, "{} n{member}", if start.is_some() { "hears" } else { "no longer hears" }),
+        says(f): write!(
+            f, "{} n{member}", if start.is_some() { "hears" } else { "no longer hears" }
+        ),
         hashed(sink): tagged_pair(sink, 50, member.0, start.map_or(0, |start| start.0.into())),
     }
 
@@ -466,7 +489,8 @@ observations! {
         /// The reason.
         objection: Objection,
     } for Audience::Alarmed(
-        "a node is refused, because its folder is not the member's newest one; keep all folders, and see the remedy in that node's log"
+        "a node is refused, because its folder is not the member's newest one; keep all folders, \
+         and see the remedy in that node's log"
     ) => {
         says(f): write!(f, "refuses the node that claims to be n{member}, because {objection}"),
         hashed(sink): tagged_pair(sink, 51, member.0, objection as u64),
@@ -481,31 +505,38 @@ observations! {
         hashed(sink): tagged(sink, 52, objection as u64),
     }
 
-    /// The log lacks entries that this node had acknowledged. It gets them again, and elects nobody who lacks them.
+    /// The log lacks entries that this node had acknowledged. It gets them again, and elects nobody
+    /// who lacks them.
     EntriesLost {
         /// The last entry that is left.
         last: LogIndex,
         /// The last entry that it is known to have had.
         had: LogIndex,
-    } for Audience::Warned("this member's disk has lost acknowledged entries; it gets them again from the leader") => {
+    } for Audience::Warned(
+        "this member's disk has lost acknowledged entries; it gets them again from the leader"
+    ) => {
         says(f): write!(f, "had entries up to {had}, and has lost those after {last}"),
         hashed(sink): tagged_pair(sink, 53, last.0, had.0),
     }
 
-    /// The settings name other first members than those with which the folder began. The folder's count.
+    /// The settings name other first members than those with which the folder began. The folder's
+    /// count.
     FirstMembersKept for Audience::Warned(
-        "`Config::membership` differs from the first members of this folder, and is ignored; change members with `squallctl`"
+        "`Config::membership` differs from the first members of this folder, and is ignored; \
+         change members with `squallctl`"
     ) => {
         says(f): f.write_str("keeps the first members of its folder"),
         hashed(sink): tagged(sink, 54, 0),
     }
 
-    /// This node has no entries, and has met a running cluster of its id with other first members than its settings name.
+    /// This node has no entries, and has met a running cluster of its id with other first members
+    /// than its settings name.
     FoundingTakenOver {
         /// The member that it has met.
         from: NodeId,
     } for Audience::Warned(
-        "a cluster with this id runs already, so `Config::membership` bootstraps none; a new member is added with `squallctl add`"
+        "a cluster with this id runs already, so `Config::membership` bootstraps none; a new \
+         member is added with `squallctl add`"
     ) => {
         says(f): write!(f, "takes the first members of n{from}"),
         hashed(sink): tagged(sink, 55, from.0),
@@ -516,8 +547,8 @@ observations! {
         /// The other node.
         member: NodeId,
     } for Audience::Warned(
-        "another node has other members than `Config::membership`; all founders need the same list, and a later member is added \
-         with `squallctl add`"
+        "another node has other members than `Config::membership`; all founders need the same \
+         list, and a later member is added with `squallctl add`"
     ) => {
         says(f): write!(f, "bootstraps no cluster with n{member}"),
         hashed(sink): tagged(sink, 56, member.0),
@@ -530,7 +561,8 @@ observations! {
         /// The incarnation of its settings.
         incarnation: Incarnation,
     } for Audience::Warned(
-        "a member runs in an incarnation that the log lacks; the leader repeats a lost renewal, but cannot correct a wrong number"
+        "a member runs in an incarnation that the log lacks; the leader repeats a lost renewal, \
+         but cannot correct a wrong number"
     ) => {
         says(f): write!(f, "finds n{member} in incarnation {incarnation}"),
         hashed(sink): tagged_pair(sink, 57, member.0, incarnation.0.into()),
@@ -543,13 +575,15 @@ observations! {
         /// The entry.
         index: LogIndex,
     } for Audience::Alarmed(
-        "replicas differ after the same commands; the state machine must use no clock, randomness or unordered map"
+        "replicas differ after the same commands; the state machine must use no clock, randomness \
+         or unordered map"
     ) => {
         says(f): write!(f, "has another digest than n{member} at index {index}"),
         hashed(sink): tagged_pair(sink, 58, member.0, index.0),
     }
 
-    /// A state machine with [light snapshots](crate::applier::StateMachine::has_light_snapshots) has made its state durable.
+    /// A state machine with [light snapshots](crate::applier::StateMachine::has_light_snapshots)
+    /// has made its state durable.
     StatePersisted {
         /// The last entry that the state covers.
         last: LogId,
@@ -579,7 +613,8 @@ pub enum Refusal {
     WrongCluster,
     /// The message is addressed to another node, or to another incarnation of this one.
     WrongReceiver,
-    /// The sender is an earlier incarnation of a member, or not the node that the transport reports.
+    /// The sender is an earlier incarnation of a member, or not the node that the transport
+    /// reports.
     UnknownSender,
     /// The message has an earlier term.
     StaleTerm,
@@ -595,8 +630,8 @@ pub enum Refusal {
     Absurd,
     /// A candidate's request while the present leader is alive. The request's term is ignored too.
     LeaderIsAlive,
-    /// A request for a vote shortly after the node's start. The node may have heard a leader just before, so it ignores
-    /// the request's term too.
+    /// A request for a vote shortly after the node's start. The node may have heard a leader just
+    /// before, so it ignores the request's term too.
     JustStarted,
     /// A forwarded command for a node that does not lead. It is dropped.
     NotLeader,

@@ -1,7 +1,8 @@
 //! The interface of everything that a world can run.
 //!
-//! A [`Process`] owns no clock, disk or socket. It receives inputs and its local time, and it emits [`Effect`]s. A driver (a
-//! simulated world or a real server) carries them out and feeds the results back. The process may crash between any two effects.
+//! A [`Process`] owns no clock, disk or socket. It receives inputs and its local time, and it emits
+//! [`Effect`]s. A driver (a simulated world or a real server) carries them out and feeds the
+//! results back. The process may crash between any two effects.
 //! Read next: [`crate::message`] and [`crate::node`] for the process that is Raft.
 
 use std::fmt;
@@ -66,8 +67,9 @@ pub enum Input<P: Process> {
         /// The request.
         request: P::Request,
     },
-    /// Requests of several clients, which arrived while the process was busy. Each gets its own answer: one that was
-    /// also possible if they had arrived one by one in this order. A process may serve them together.
+    /// Requests of several clients, which arrived while the process was busy. Each gets its own
+    /// answer: one that was also possible if they had arrived one by one in this order. A process
+    /// may serve them together.
     Requests(Vec<(RequestId, P::Request)>),
     /// A disk operation of this boot ended.
     DiskDone {
@@ -78,7 +80,8 @@ pub enum Input<P: Process> {
     },
 }
 
-/// An action that a process asks for. Effects are carried out in the order in which they were pushed.
+/// An action that a process asks for. Effects are carried out in the order in which they were
+/// pushed.
 #[derive(Clone, Debug)]
 pub enum Effect<P: Process> {
     /// Send to a peer; may be lost, delayed, duplicated, reordered.
@@ -129,8 +132,9 @@ impl<P: Process> Effects<P> {
         self.list.push(effect);
     }
 
-    /// Like [`Self::push`], but builds the effect directly in its final place. An effect that is built before and then
-    /// moved is written word by word and read in pairs of words, which stalls the processor.
+    /// Like [`Self::push`], but builds the effect directly in its final place. An effect that is
+    /// built before and then moved is written word by word and read in pairs of words, which stalls
+    /// the processor.
     #[inline]
     pub fn push_with(&mut self, make: impl FnOnce() -> Effect<P>) {
         self.list.extend(std::iter::once_with(make));
@@ -155,7 +159,8 @@ impl<P: Process> Effects<P> {
 
 /// Identifies a client's request within one boot of one node.
 ///
-/// A [`Node`](crate::node::Node) uses `u64::MAX` for its own entries. A request with that id may get no answer.
+/// A [`Node`](crate::node::Node) uses `u64::MAX` for its own entries. A request with that id may
+/// get no answer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RequestId(pub u64);
 
@@ -173,10 +178,11 @@ pub struct OpId {
 pub struct FileName(pub Arc<str>);
 
 impl FileName {
-    /// True if a file in a folder can have this name: 1 to 255 bytes, no `/` and no NUL, neither `.` nor `..`.
+    /// True if a file in a folder can have this name: 1 to 255 bytes, no `/` and no NUL, neither
+    /// `.` nor `..`.
     ///
-    /// A disk refuses to create a file with any other name, or to rename a file to one ([`DiskError::Io`]). So no
-    /// operation can leave the folder.
+    /// A disk refuses to create a file with any other name, or to rename a file to one
+    /// ([`DiskError::Io`]). So no operation can leave the folder.
     #[must_use]
     pub fn is_plain(&self) -> bool {
         !matches!(&*self.0, "" | "." | "..") && self.0.len() <= 255 && !self.0.contains(['/', '\0'])
@@ -203,7 +209,8 @@ pub enum DiskOp {
         /// The new file.
         file: FileName,
     },
-    /// Write bytes at an offset, growing the file (a gap reads as zeros). Durable only after [`DiskOp::Sync`].
+    /// Write bytes at an offset, growing the file (a gap reads as zeros). Durable only after
+    /// [`DiskOp::Sync`].
     Write {
         /// The file to write to.
         file: FileName,
@@ -212,8 +219,9 @@ pub enum DiskOp {
         /// The bytes to write.
         bytes: Bytes,
     },
-    /// A [`DiskOp::Write`] and, if that succeeded, a [`DiskOp::Sync`], as one operation with one completion. Each batch of a log
-    /// is written this way. After a failure, some of the bytes may be in the file, and it is unknown which are durable.
+    /// A [`DiskOp::Write`] and, if that succeeded, a [`DiskOp::Sync`], as one operation with one
+    /// completion. Each batch of a log is written this way. After a failure, some of the bytes may
+    /// be in the file, and it is unknown which are durable.
     WriteSync {
         /// The file to write to.
         file: FileName,
@@ -222,8 +230,9 @@ pub enum DiskOp {
         /// The bytes to write.
         bytes: Bytes,
     },
-    /// Reserve space for the first `len` bytes of a file, and extend the file to that length if it is shorter. New bytes read as
-    /// zeros. A full device is reported now, and not by a later write to this range. Durable only after [`DiskOp::Sync`].
+    /// Reserve space for the first `len` bytes of a file, and extend the file to that length if it
+    /// is shorter. New bytes read as zeros. A full device is reported now, and not by a later write
+    /// to this range. Durable only after [`DiskOp::Sync`].
     Allocate {
         /// The file.
         file: FileName,

@@ -1,7 +1,8 @@
 //! Fits default times to a slow cluster.
 //!
-//! The constants of the node and the driver suit a longest election timeout of up to one second. Above it, they all grow in
-//! proportion. Leases and the limits that a user has set never pass through here.
+//! The constants of the node and the driver suit a longest election timeout of up to one second.
+//! Above it, they all grow in proportion. Leases and the limits that a user has set never pass
+//! through here.
 
 use crate::config::Timing;
 
@@ -25,12 +26,15 @@ impl Scale {
     }
 
     pub fn ns(self, default_ns: u64) -> u64 {
-        self.to_tell().map_or(default_ns, |timeout_ns| (default_ns / MS).saturating_mul(timeout_ns / (BASE_NS / MS)))
+        self.to_tell().map_or(default_ns, |timeout_ns| {
+            (default_ns / MS).saturating_mul(timeout_ns / (BASE_NS / MS))
+        })
     }
 
     #[cfg(feature = "driver")]
     pub fn time(self, default: core::time::Duration) -> core::time::Duration {
-        u64::try_from(default.as_nanos()).map_or(default, |default_ns| core::time::Duration::from_nanos(self.ns(default_ns)))
+        u64::try_from(default.as_nanos())
+            .map_or(default, |default_ns| core::time::Duration::from_nanos(self.ns(default_ns)))
     }
 }
 
@@ -40,7 +44,8 @@ mod tests {
 
     #[test]
     fn times_grow_in_proportion_and_never_shrink() {
-        let grown = [0, 300 * MS, BASE_NS, 2_500 * MS, u64::MAX].map(|timeout_ns| Scale(timeout_ns).ns(2_000 * MS));
+        let grown = [0, 300 * MS, BASE_NS, 2_500 * MS, u64::MAX]
+            .map(|timeout_ns| Scale(timeout_ns).ns(2_000 * MS));
         assert_eq!(grown, [2_000 * MS, 2_000 * MS, 2_000 * MS, 5_000 * MS, u64::MAX]);
     }
 }

@@ -1,6 +1,8 @@
-//! A vector with cheap clones. Full chunks hang on one shared spine, and only a short tail is copied.
+//! A vector with cheap clones. Full chunks hang on one shared spine, and only a short tail is
+//! copied.
 //!
-//! Simulations clone whole worlds to branch and to search, and the nodes' logs are the longest data in them.
+//! Simulations clone whole worlds to branch and to search, and the nodes' logs are the longest data
+//! in them.
 //! Read next: [`crate::log_view`].
 
 use std::sync::Arc;
@@ -73,7 +75,8 @@ impl<T: Clone> SharedVec<T> {
         if position >= sealed_len {
             return self.tail.get_mut(position - sealed_len);
         }
-        Arc::make_mut(Arc::make_mut(&mut self.sealed).get_mut(position / CHUNK)?).get_mut(position % CHUNK)
+        Arc::make_mut(Arc::make_mut(&mut self.sealed).get_mut(position / CHUNK)?)
+            .get_mut(position % CHUNK)
     }
 
     /// The last element.
@@ -88,7 +91,8 @@ impl<T: Clone> SharedVec<T> {
         self.push_with(|| element);
     }
 
-    /// As [`Self::push`], for the reason given at [`Effects::push_with`](crate::process::Effects::push_with).
+    /// As [`Self::push`], for the reason given at
+    /// [`Effects::push_with`](crate::process::Effects::push_with).
     #[inline(always)]
     pub(crate) fn push_with(&mut self, make: impl FnOnce() -> T) {
         self.tail.extend(std::iter::once_with(make));
@@ -122,7 +126,8 @@ impl<T: Clone> SharedVec<T> {
 }
 
 impl<T: Clone + Default + PartialEq> SharedVec<T> {
-    /// Adds a default value at the end. A chunk that holds only default values takes no memory of its own.
+    /// Adds a default value at the end. A chunk that holds only default values takes no memory of
+    /// its own.
     #[inline]
     pub fn push_default(&mut self) {
         self.push(T::default());
@@ -133,7 +138,10 @@ impl<T: Clone + Default + PartialEq> SharedVec<T> {
 
     /// Frees the memory of the chunk at a position if it holds only default values.
     pub fn share_blank(&mut self, position: usize) {
-        let Some(chunk) = self.sealed.get(position / CHUNK).filter(|chunk| chunk.iter().all(|element| *element == T::default()))
+        let Some(chunk) = self
+            .sealed
+            .get(position / CHUNK)
+            .filter(|chunk| chunk.iter().all(|element| *element == T::default()))
         else {
             return;
         };
@@ -188,7 +196,10 @@ mod tests {
         let [first, second, third] = &shared.sealed[..] else { panic!("three are full") };
         assert!(Arc::ptr_eq(first, second) && Arc::ptr_eq(second, third));
         *shared.get_mut(CHUNK).unwrap() = 7;
-        assert_eq!((shared.get(0), shared.get(CHUNK), shared.get(2 * CHUNK)), (Some(&0), Some(&7), Some(&0)));
+        assert_eq!(
+            (shared.get(0), shared.get(CHUNK), shared.get(2 * CHUNK)),
+            (Some(&0), Some(&7), Some(&0))
+        );
         shared.share_blank(CHUNK);
         assert_eq!(shared.get(CHUNK), Some(&7), "it holds something");
         *shared.get_mut(CHUNK).unwrap() = 0;

@@ -1,7 +1,7 @@
 //! How a member is: its role, its log, and the other members as it sees them.
 //!
-//! Not here: how a node and a server fill it in (`node/status.rs`, `server/requests/status.rs`), and its bytes
-//! (`server/wire/status.rs`).
+//! Not here: how a node and a server fill it in (`node/status.rs`, `server/requests/status.rs`),
+//! and its bytes (`server/wire/status.rs`).
 
 use std::fmt;
 use std::time::Duration;
@@ -10,7 +10,8 @@ use crate::membership::Configuration;
 use crate::observation::RoleKind;
 use crate::types::{ClusterId, LogId, LogIndex, NodeId, Term};
 
-/// The state of one member at one moment. It is that member's view, and the cluster may be further on.
+/// The state of one member at one moment. It is that member's view, and the cluster may be further
+/// on.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Status {
@@ -36,9 +37,11 @@ pub struct Status {
     pub commit_index: LogIndex,
     /// The last entry that it has applied.
     pub applied_index: LogIndex,
-    /// The last entry that its newest snapshot covers; index 0 without a snapshot. Light snapshots do not count.
+    /// The last entry that its newest snapshot covers; index 0 without a snapshot. Light snapshots
+    /// do not count.
     pub snapshot: LogId,
-    /// The bytes that are done of the snapshots that it takes, sends, receives or restores now; `None` if there is no such work.
+    /// The bytes that are done of the snapshots that it takes, sends, receives or restores now;
+    /// `None` if there is no such work.
     pub snapshot_bytes_done: Option<u64>,
     /// All members by its log, itself included, in the order of their ids.
     pub members: Vec<Member>,
@@ -48,11 +51,14 @@ pub struct Status {
     pub halted: Option<String>,
     /// Its present problems, at most one of each kind.
     pub problems: Vec<Problem>,
-    /// The `Machine::VERSION` of its state machine; `None` for a state machine of bytes, and for a release that does not tell.
+    /// The `Machine::VERSION` of its state machine; `None` for a state machine of bytes, and for a
+    /// release that does not tell.
     pub version: Option<u32>,
-    /// The highest version of commands and snapshots that it writes. It rises when all members can read a higher one.
+    /// The highest version of commands and snapshots that it writes. It rises when all members can
+    /// read a higher one.
     pub cluster_version: Option<u32>,
-    /// A number that tells apart clusters that were bootstrapped under the same id, if the cluster has one.
+    /// A number that tells apart clusters that were bootstrapped under the same id, if the cluster
+    /// has one.
     pub origin: Option<u64>,
     /// A random number of this start of a handle. Copies of one folder differ in it.
     pub start: Option<u64>,
@@ -80,7 +86,8 @@ pub enum ProblemKind {
     Split,
     /// The member's snapshots fail, so its log grows.
     Snapshot,
-    /// Newer commands are refused and newer snapshots wait, because a member may not be able to read them.
+    /// Newer commands are refused and newer snapshots wait, because a member may not be able to
+    /// read them.
     Upgrade,
     /// The states of members differ.
     Diverged,
@@ -137,7 +144,8 @@ impl ProblemKind {
     }
 }
 
-/// The facts by which handles agree on an encoding and compare their states (`server/handle/survey`).
+/// The facts by which handles agree on an encoding and compare their states
+/// (`server/handle/survey`).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Gossip {
     /// True if the member may write the second encoding of values.
@@ -162,11 +170,13 @@ pub struct Member {
     pub address: Option<String>,
     /// The number of the leader's entries that it has not acknowledged. Only the leader knows that.
     pub lag: Option<u64>,
-    /// The time since its last message. A leader knows that of all members, and a follower that of its leader.
+    /// The time since its last message. A leader knows that of all members, and a follower that of
+    /// its leader.
     pub last_contact: Option<Duration>,
     /// The state of the circuit breaker in front of it; `None` for the member that reports.
     pub breaker: Option<Breaker>,
-    /// An entry at which its state machine differed from that of the member that reports, if there was one.
+    /// An entry at which its state machine differed from that of the member that reports, if there
+    /// was one.
     pub differs_at: Option<LogIndex>,
 }
 
@@ -195,7 +205,8 @@ pub enum Breaker {
 }
 
 impl Status {
-    /// Returns whether this member takes itself for the leader. Another one may have been elected a moment ago.
+    /// Returns whether this member takes itself for the leader. Another one may have been elected a
+    /// moment ago.
     #[must_use]
     pub fn is_leader(&self) -> bool {
         self.role == Some(RoleKind::Leader)
@@ -224,7 +235,15 @@ impl Member {
                 (false, false) => Kind::Learner,
             };
             let address = members.address(id).map(str::to_owned);
-            Self { id, kind, address, lag: None, last_contact: None, breaker: None, differs_at: None }
+            Self {
+                id,
+                kind,
+                address,
+                lag: None,
+                last_contact: None,
+                breaker: None,
+                differs_at: None,
+            }
         };
         members.members().into_iter().map(member).collect()
     }
@@ -237,10 +256,16 @@ impl fmt::Display for Status {
         match (&self.halted, self.role, self.leader) {
             (Some(reason), ..) => return f.write_str(reason),
             (None, None, _) => return f.write_str("takes no part"),
-            (None, Some(RoleKind::Follower), Some(leader)) => write!(f, "follower of node {leader}")?,
+            (None, Some(RoleKind::Follower), Some(leader)) => {
+                write!(f, "follower of node {leader}")?
+            }
             (None, Some(role), _) => write!(f, "{role}")?,
         }
-        write!(f, " in term {}, applied {} of {} entries", self.term, self.applied_index, self.last_index)
+        write!(
+            f,
+            " in term {}, applied {} of {} entries",
+            self.term, self.applied_index, self.last_index
+        )
     }
 }
 

@@ -32,7 +32,8 @@ number! {
     NodeId(u64)
 }
 number! {
-    /// Counts the fresh, empty disks that an identity was given. Peers ignore all incarnations but the latest.
+    /// Counts the fresh, empty disks that an identity was given. Peers ignore all incarnations but
+    /// the latest.
     Incarnation(u32)
 }
 number! {
@@ -126,7 +127,8 @@ pub struct Peer {
 
 /// A position in the single, totally ordered stream of everything that a node persists.
 ///
-/// `Durable(id)` covers every id up to it. Ids of an earlier boot are dropped when they arrive late.
+/// `Durable(id)` covers every id up to it. Ids of an earlier boot are dropped when they arrive
+/// late.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct IoId {
     /// The boot that issued it.

@@ -6,8 +6,9 @@
 //! cargo run --release --example counter -- --broken      a machine that forgets: exit code 1
 //! ```
 //!
-//! There are three parts: the replicated state machine ([`Counters`]), the model that defines the correct answers ([`Count`]),
-//! and the subject that turns planned operations into commands of the machine ([`Storm`]). The simulator does the rest.
+//! There are three parts: the replicated state machine ([`Counters`]), the model that defines the
+//! correct answers ([`Count`]), and the subject that turns planned operations into commands of the
+//! machine ([`Storm`]). The simulator does the rest.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -146,7 +147,10 @@ fn storm(name: &str, scenario: &Scenario, seed: u64, broken: bool) -> Result<Jud
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let broken = arguments.iter().any(|argument| argument == "--broken");
-    let name = arguments.iter().find(|argument| !argument.starts_with('-')).map_or("leader-crash", String::as_str);
+    let name = arguments
+        .iter()
+        .find(|argument| !argument.starts_with('-'))
+        .map_or("leader-crash", String::as_str);
     match campaign(name, broken) {
         Ok(0) => ExitCode::SUCCESS,
         Ok(_) => ExitCode::FAILURE,
@@ -169,7 +173,10 @@ fn campaign(name: &str, broken: bool) -> Result<u64, String> {
                 None => println!("{} seed {seed}: pass, {operations} operations", source.name),
                 Some(failure) => {
                     violations += 1;
-                    println!("{} seed {seed}: {}: {}", source.name, failure.property, failure.message);
+                    println!(
+                        "{} seed {seed}: {}: {}",
+                        source.name, failure.property, failure.message
+                    );
                 }
             }
         }

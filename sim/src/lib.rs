@@ -1,4 +1,5 @@
-//! Runs clusters under simulated clocks, networks and disks, and checks every run. One seed decides everything that happens.
+//! Runs clusters under simulated clocks, networks and disks, and checks every run. One seed decides
+//! everything that happens.
 //!
 //! | to test | begin with | feature |
 //! | --- | --- | --- |
@@ -11,17 +12,20 @@
 //! use squall_sim::run::subject::KvSubject;
 //! use squall_sim::{How, Plan, Scenario, judge};
 //!
-//! let text = r#"Scenario(nodes: 3, safety: "2s", clients: [Kv()], faults: [(when: At("1s"), what: Kill(Leader))])"#;
+//! let text =
+//!     r#"Scenario(nodes: 3, safety: "2s", clients: [Kv()], faults: [(when: At("1s"), what: Kill(Leader))])"#;
 //! let scenario = Scenario::parse("crash.ron", text)?;
 //! let judged = judge(Plan::draw("crash", &scenario, 7).into(), &KvSubject, How::default())?;
 //! assert_eq!(judged.failure, None);
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! A seed and a [`scenario`] make a [`plan`]. A [`run`] carries the plan out in an [`arena`]. A [`campaign`]
-//! has many runs. The package's `README.md` is the guide, and its folder `docs` has the reference.
+//! A seed and a [`scenario`] make a [`plan`]. A [`run`] carries the plan out in an [`arena`]. A
+//! [`campaign`] has many runs. The package's `README.md` is the guide, and its folder `docs` has
+//! the reference.
 
-// The docs show what the guides use, and the types in its signatures. All other paths stay, because they were released.
+// The docs show what the guides use, and the types in its signatures. All other paths stay, because
+// they were released.
 pub mod scenario;
 
 pub mod plan;

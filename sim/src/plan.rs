@@ -6,5 +6,6 @@
 pub use squall_language::plan::*;
 #[doc(inline)]
 pub use squall_language::plan::{
-    Client, Clock, Disk, Ends, Engine, Expected, Fault, Limits, Network, Op, Operation, Pace, Value, When,
+    Client, Clock, Disk, Ends, Engine, Expected, Fault, Limits, Network, Op, Operation, Pace,
+    Value, When,
 };

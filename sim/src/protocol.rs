@@ -1,8 +1,9 @@
 //! Puts a protocol of your own under the storm.
 //!
-//! A [`Protocol`] is one node. It takes requests, messages and timeouts, and acts through an [`Io`]. The storm draws faults and
-//! operations from a scenario file. [`main`] tests a linearizable key-value store. [`Storm`] also takes a protocol that [`Serves`] its
-//! own requests, another model or none, and rules that must hold eventually. The guide is `docs/protocols.md`.
+//! A [`Protocol`] is one node. It takes requests, messages and timeouts, and acts through an
+//! [`Io`]. The storm draws faults and operations from a scenario file. [`main`] tests a
+//! linearizable key-value store. [`Storm`] also takes a protocol that [`Serves`] its own requests,
+//! another model or none, and rules that must hold eventually. The guide is `docs/protocols.md`.
 //!
 //! ```no_run
 //! use squall_sim::protocol::{Io, Protocol, Request, Store};
@@ -46,18 +47,19 @@ pub use squall_checkers::history::Outcome;
 use squall_harness::application::Value;
 #[doc(inline)]
 pub use squall_harness::protocol::{
-    Answer, Call, Capability, Id, Ids, Io, Operation, Order, Protocol, Replica, Reports, Request, RoleKind, Serves, Store,
-    system, tasks,
+    Answer, Call, Capability, Id, Ids, Io, Operation, Order, Protocol, Replica, Reports, Request,
+    RoleKind, Serves, Store, system, tasks,
 };
 use squall_harness::protocol::{Requests, Rules, Workload, guarded};
 
 use crate::Draw;
 use crate::harness::Target;
 
-/// Runs the tests of a protocol, or the command after the argument `squall`. It must be the `main` of a target with `harness = false`.
+/// Runs the tests of a protocol, or the command after the argument `squall`. It must be the `main`
+/// of a target with `harness = false`.
 ///
-/// Each file in the folder `scenarios/` is a test, and so are the `bundled` scenarios and the records in `seeds/`. Records know
-/// the protocol by its `name`.
+/// Each file in the folder `scenarios/` is a test, and so are the `bundled` scenarios and the
+/// records in `seeds/`. Records know the protocol by its `name`.
 #[must_use]
 #[track_caller]
 pub fn main<P: Protocol>(name: &str, bundled: &[&str]) -> ExitCode {
@@ -77,7 +79,8 @@ pub struct Storm<P, Q = Operation, A = Answer> {
 }
 
 impl<P: Protocol> Storm<P> {
-    /// A storm of key-value operations, whose answers must be linearizable. Records know the protocol by its `name`.
+    /// A storm of key-value operations, whose answers must be linearizable. Records know the
+    /// protocol by its `name`.
     pub fn new(name: &str) -> Self {
         Self::with(name, Workload::KeyValue)
     }
@@ -90,19 +93,23 @@ impl<P: Protocol> Storm<P> {
         Storm::with(name, Workload::Own(Requests::of::<P>())).without_model()
     }
 
-    /// A storm whose clients send nothing, for a protocol such as an election or a failure detector.
+    /// A storm whose clients send nothing, for a protocol such as an election or a failure
+    /// detector.
     pub fn without_requests(name: &str) -> Self {
         Self::with(name, Workload::Nothing).without_model()
     }
 }
 
-impl<P: Protocol, Q: Clone + Debug + Serialize + DeserializeOwned + 'static, A: Clone + 'static> Storm<P, Q, A> {
+impl<P: Protocol, Q: Clone + Debug + Serialize + DeserializeOwned + 'static, A: Clone + 'static>
+    Storm<P, Q, A>
+{
     fn with(name: &str, workload: Workload<Q>) -> Self {
         let (bundled, rules, misplaced, types) = Default::default();
         Self { name: name.to_owned(), bundled, workload, rules, misplaced, types }
     }
 
-    /// Adds bundled scenarios by their names in `squall scenario list`, or files and folders by their paths in the package.
+    /// Adds bundled scenarios by their names in `squall scenario list`, or files and folders by
+    /// their paths in the package.
     pub fn bundled(mut self, names: impl IntoIterator<Item = impl Into<String>>) -> Self {
         self.bundled.extend(names.into_iter().map(Into::into));
         self
@@ -113,9 +120,16 @@ impl<P: Protocol, Q: Clone + Debug + Serialize + DeserializeOwned + 'static, A: 
         self.bundled([path])
     }
 
-    /// Adds an operation, or replaces the one with this name. `draw` must take all its randomness from its argument.
-    pub fn operation(self, name: &str, draw: impl Fn(&mut Draw) -> Q + Send + Sync + 'static) -> Self {
-        self.drawing("operation", |own| drop(own.commands.given.insert(name.to_owned(), Some(Box::new(draw)))))
+    /// Adds an operation, or replaces the one with this name. `draw` must take all its randomness
+    /// from its argument.
+    pub fn operation(
+        self,
+        name: &str,
+        draw: impl Fn(&mut Draw) -> Q + Send + Sync + 'static,
+    ) -> Self {
+        self.drawing("operation", |own| {
+            drop(own.commands.given.insert(name.to_owned(), Some(Box::new(draw))))
+        })
     }
 
     /// Leaves an operation out.
@@ -136,14 +150,20 @@ impl<P: Protocol, Q: Clone + Debug + Serialize + DeserializeOwned + 'static, A: 
     fn drawing(mut self, call: &'static str, change: impl FnOnce(&mut Requests<Q>)) -> Self {
         match &mut self.workload {
             Workload::Own(requests) => change(requests),
-            Workload::KeyValue | Workload::Nothing => self.misplaced = self.misplaced.or(Some(call)),
+            Workload::KeyValue | Workload::Nothing => {
+                self.misplaced = self.misplaced.or(Some(call))
+            }
         }
         self
     }
 
-    /// Demands that the answers are linearizable: `step` must give them, in some order that respects real time. States of the model
-    /// count as equal if their `Debug` texts are.
-    pub fn model<T: Clone + Debug + Send + Sync + 'static>(self, initial: T, step: fn(&mut T, Q) -> A) -> Self
+    /// Demands that the answers are linearizable: `step` must give them, in some order that
+    /// respects real time. States of the model count as equal if their `Debug` texts are.
+    pub fn model<T: Clone + Debug + Send + Sync + 'static>(
+        self,
+        initial: T,
+        step: fn(&mut T, Q) -> A,
+    ) -> Self
     where
         A: PartialEq,
     {
@@ -170,14 +190,20 @@ impl<P: Protocol, Q: Clone + Debug + Serialize + DeserializeOwned + 'static, A: 
         self
     }
 
-    /// Adds a rule over all calls of a run, in the order of their ends. An `Err` says what is wrong.
-    pub fn check(mut self, name: &str, holds: impl Fn(&[Call<Q, A>]) -> Result<(), String> + Send + Sync + 'static) -> Self {
+    /// Adds a rule over all calls of a run, in the order of their ends. An `Err` says what is
+    /// wrong.
+    pub fn check(
+        mut self,
+        name: &str,
+        holds: impl Fn(&[Call<Q, A>]) -> Result<(), String> + Send + Sync + 'static,
+    ) -> Self {
         self.rules.check(name, holds);
         self
     }
 
-    /// Adds a rule that must come to hold after the faults have ended and the clients have stopped. It gets the healthy and linked
-    /// nodes, each after its id, and all calls. An `Err` says what is still wrong.
+    /// Adds a rule that must come to hold after the faults have ended and the clients have stopped.
+    /// It gets the healthy and linked nodes, each after its id, and all calls. An `Err` says what
+    /// is still wrong.
     pub fn eventually(
         mut self,
         name: &str,
@@ -187,7 +213,8 @@ impl<P: Protocol, Q: Clone + Debug + Serialize + DeserializeOwned + 'static, A: 
         self
     }
 
-    /// Runs the tests, or the command after the argument `squall`. It must be the `main` of a target with `harness = false`.
+    /// Runs the tests, or the command after the argument `squall`. It must be the `main` of a
+    /// target with `harness = false`.
     #[must_use]
     #[track_caller]
     pub fn main(self) -> ExitCode {
@@ -206,7 +233,9 @@ impl<P: Protocol, Q: Clone + Debug + Serialize + DeserializeOwned + 'static, A: 
     fn target(self) -> Target {
         let Self { name, bundled, workload, rules, misplaced, .. } = self;
         let system = Box::new(move |name: &str| match misplaced {
-            Some(call) => Err(format!("found a call of `{call}`, expected it only after `Storm::serving`")),
+            Some(call) => {
+                Err(format!("found a call of `{call}`, expected it only after `Storm::serving`"))
+            }
             None => guarded(system::<P>(name), workload, rules),
         });
         Target { name, system, bundled: Some(bundled), seeds: None }

@@ -1,5 +1,5 @@
-//! Histories of queues and sets, drawn from a seed. The clients use an object that executes everything in one order. No value
-//! is put in twice.
+//! Histories of queues and sets, drawn from a seed. The clients use an object that executes
+//! everything in one order. No value is put in twice.
 //!
 //! The rows have the same name scheme as those of the key-value store:
 //!
@@ -33,7 +33,8 @@ pub enum Drawn {
     Set(History<set::Input, set::Output>),
 }
 
-/// The history of a row, and whether it is linearizable; `None` if the row is not about collections.
+/// The history of a row, and whether it is linearizable; `None` if the row is not about
+/// collections.
 pub fn generated(name: &str) -> Option<(Drawn, bool)> {
     let parts: Vec<&str> = name.split('_').collect();
     let &[object, keys, operations, clients, unknown, end] = &parts[..] else { return None };
@@ -65,11 +66,16 @@ struct Calls {
 
 impl Calls {
     /// Operations without answers, in the order in which they take effect.
-    fn draw<I, O: Clone>(&mut self, answer: O, input: impl Fn(&mut Random, Bytes, u64) -> I) -> Vec<Operation<I, O>> {
+    fn draw<I, O: Clone>(
+        &mut self,
+        answer: O,
+        input: impl Fn(&mut Random, Bytes, u64) -> I,
+    ) -> Vec<Operation<I, O>> {
         let mut free_at = vec![0; usize::try_from(self.clients).expect("there are few clients")];
         let mut drawn = Vec::new();
         for id in 0..self.operations {
-            let (client, free) = (0..).zip(&mut free_at).min_by_key(|(_, free)| **free).expect("there is a client");
+            let (client, free) =
+                (0..).zip(&mut free_at).min_by_key(|(_, free)| **free).expect("there is a client");
             let invoked_at = *free + self.random.delay(100);
             let takes_effect_at = invoked_at + self.random.delay(500);
             let returned_at = takes_effect_at + self.random.delay(500);
@@ -78,7 +84,10 @@ impl Calls {
             let input = input(&mut self.random, key, id);
             let is_unknown = self.random.below(1_000_000) < self.unknown_ppm;
             let outcome = if is_unknown { Outcome::Unknown } else { Outcome::Ok(answer.clone()) };
-            drawn.push((takes_effect_at, Operation { id, client, input, outcome, invoked_at, returned_at }));
+            drawn.push((
+                takes_effect_at,
+                Operation { id, client, input, outcome, invoked_at, returned_at },
+            ));
         }
         drawn.sort_by_key(|(takes_effect_at, operation)| (*takes_effect_at, operation.id));
         drawn.into_iter().map(|(_, operation)| operation).collect()
@@ -90,22 +99,30 @@ fn draw_queue(mut calls: Calls, is_ok: bool) -> History<queue::Input, queue::Out
     use queue::{Action, Input, Output};
     let mut operations = calls.draw(Output::Done, |random, key, id| {
         let value = Bytes::from(id.to_string());
-        Input { key, action: if random.below(2) == 0 { Action::Enqueue { value } } else { Action::Dequeue } }
+        Input {
+            key,
+            action: if random.below(2) == 0 { Action::Enqueue { value } } else { Action::Dequeue },
+        }
     });
     let mut values = VecDeque::new();
     for operation in &mut operations {
         match (&operation.input.action, &mut operation.outcome) {
             (Action::Enqueue { value }, _) => values.push_back(value.clone()),
-            (Action::Dequeue, Outcome::Ok(output)) => *output = Output::Dequeued(values.pop_front()),
+            (Action::Dequeue, Outcome::Ok(output)) => {
+                *output = Output::Dequeued(values.pop_front())
+            }
             (Action::Dequeue, _) => {}
         }
     }
     if !is_ok {
         // Two values leave in the wrong order. Their dequeues certainly do not overlap.
-        let is_taken = |op: &&mut Operation<Input, Output>| matches!(op.outcome, Outcome::Ok(Output::Dequeued(Some(_))));
+        let is_taken = |op: &&mut Operation<Input, Output>| {
+            matches!(op.outcome, Outcome::Ok(Output::Dequeued(Some(_))))
+        };
         let half = operations.len() / 2;
         let mut taken = operations[half..].iter_mut().filter(is_taken);
-        let (first, second) = (taken.next().expect("there is one"), taken.nth(100).expect("there are more"));
+        let (first, second) =
+            (taken.next().expect("there is one"), taken.nth(100).expect("there are more"));
         std::mem::swap(&mut first.outcome, &mut second.outcome);
     }
     History::new(operations).expect("it is well-formed")
@@ -139,7 +156,8 @@ fn draw_set(mut calls: Calls, only_grows: bool, is_ok: bool) -> History<set::Inp
     }
     if !is_ok {
         let half = operations.len() / 2;
-        // Either a query sees an element that was never there, or a read misses one that was added long ago.
+        // Either a query sees an element that was never there, or a read misses one that was added
+        // long ago.
         let wrong = operations[half..].iter_mut().find_map(|op| match &mut op.outcome {
             Outcome::Ok(Output::Elements(elements)) => elements.pop_first().map(drop),
             Outcome::Ok(Output::Contains(answer)) if !only_grows && !*answer => {

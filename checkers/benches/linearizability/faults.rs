@@ -41,7 +41,8 @@ pub fn plant(drawn: &mut Drawn, mix: Mix, fault: Fault) -> bool {
 }
 
 fn is_write(op: &Op) -> bool {
-    matches!(op.input, Input::Put { .. } | Input::Append { .. }) || op.outcome == Outcome::Ok(Output::Changed(true))
+    matches!(op.input, Input::Put { .. } | Input::Append { .. })
+        || op.outcome == Outcome::Ok(Output::Changed(true))
 }
 
 /// The time of the return; the end of time if the outcome is unknown.
@@ -58,20 +59,29 @@ fn stale(drawn: &mut Drawn, mix: Mix, key: usize, at: usize) -> bool {
     let from = at.saturating_sub(400);
     let before = || effects[from..at].iter().filter(|(op, _)| is_write(&drawn.operations[*op]));
     // The last write that had certainly returned when the read began.
-    let over = before().map(|(op, _)| &drawn.operations[*op]).filter(|op| returned(op) < read.invoked_at);
+    let over =
+        before().map(|(op, _)| &drawn.operations[*op]).filter(|op| returned(op) < read.invoked_at);
     let Some(latest) = over.map(|op| op.invoked_at).max() else { return false };
     let written = |op: &Op| match &op.input {
         Input::Put { value, .. } | Input::Cas { value, .. } => Some(value.clone()),
         _ => None,
     };
-    let may_be_last = |op: &&Op| returned(op) >= latest && op.invoked_at < read.returned_at && same_key(op, &read);
-    let mut possible: Vec<Option<Bytes>> = drawn.operations.iter().filter(may_be_last).map(written).collect();
+    let may_be_last = |op: &&Op| {
+        returned(op) >= latest && op.invoked_at < read.returned_at && same_key(op, &read)
+    };
+    let mut possible: Vec<Option<Bytes>> =
+        drawn.operations.iter().filter(may_be_last).map(written).collect();
     if mix != Mix::Small {
         possible.clear();
     }
     let near = &effects[from..(at + 400).min(effects.len())];
-    possible.extend(near.iter().filter(|(op, _)| returned(&drawn.operations[*op]) >= latest).map(|(_, value)| value.clone()));
-    let is_old = |op: &Op, value: &Option<Bytes>| returned(op) < latest && !possible.contains(value);
+    possible.extend(
+        near.iter()
+            .filter(|(op, _)| returned(&drawn.operations[*op]) >= latest)
+            .map(|(_, value)| value.clone()),
+    );
+    let is_old =
+        |op: &Op, value: &Option<Bytes>| returned(op) < latest && !possible.contains(value);
     let old = before().filter(|(op, value)| is_old(&drawn.operations[*op], value)).last();
     let Some((_, value)) = old.cloned() else { return false };
     drawn.operations[effects[at].0].outcome = Outcome::Ok(Output::Value(value));
@@ -111,7 +121,9 @@ fn lost(drawn: &mut Drawn, key: usize, at: usize) -> bool {
     let Some((previous, value)) = before.cloned() else { return false };
     let Some(readers) = readers(drawn, key, at) else { return false };
     let begins_later = |reader: &usize| drawn.operations[*reader].invoked_at > write.returned_at;
-    if returned(&drawn.operations[previous]) >= write.invoked_at || !readers.iter().any(begins_later) {
+    if returned(&drawn.operations[previous]) >= write.invoked_at
+        || !readers.iter().any(begins_later)
+    {
         return false;
     }
     for reader in readers {
@@ -121,7 +133,11 @@ fn lost(drawn: &mut Drawn, key: usize, at: usize) -> bool {
 }
 
 fn dup(drawn: &mut Drawn, key: usize, at: usize) -> bool {
-    let Input::Append { value: piece, .. } = drawn.operations[drawn.effects[key][at].0].input.clone() else { return false };
+    let Input::Append { value: piece, .. } =
+        drawn.operations[drawn.effects[key][at].0].input.clone()
+    else {
+        return false;
+    };
     let Some(readers) = readers(drawn, key, at) else { return false };
     for reader in &readers {
         if let Outcome::Ok(Output::Value(Some(value))) = &mut drawn.operations[*reader].outcome {

@@ -1,6 +1,8 @@
-//! Histories of a key-value store, drawn from a seed, as clients would see a store that executes everything in one order.
+//! Histories of a key-value store, drawn from a seed, as clients would see a store that executes
+//! everything in one order.
 //!
-//! Clients pause, call, and get their answer after two exponential delays. The operation takes effect between the two.
+//! Clients pause, call, and get their answer after two exponential delays. The operation takes
+//! effect between the two.
 //! Not here: faults (`faults`).
 
 use bytes::Bytes;
@@ -36,7 +38,8 @@ pub struct Shape {
     pub seed: u64,
 }
 
-/// A history together with its hidden part: the time at which each operation took effect, and its result.
+/// A history together with its hidden part: the time at which each operation took effect, and its
+/// result.
 pub struct Drawn {
     pub operations: Vec<Op>,
     /// The time at which each operation took effect; `None` if it never did.
@@ -65,8 +68,8 @@ impl Random {
         self.next() % end
     }
 
-    /// An exponentially distributed delay, computed with integers. The logarithm is approximated linearly between powers of
-    /// two.
+    /// An exponentially distributed delay, computed with integers. The logarithm is approximated
+    /// linearly between powers of two.
     pub fn delay(&mut self, mean: u64) -> u64 {
         let drawn = self.next() | 1;
         let zeros = u64::from(drawn.leading_zeros());
@@ -109,7 +112,11 @@ pub fn draw(shape: Shape) -> Drawn {
         values: vec![None; keys],
         last_seen: BTreeMap::new(),
         key_of: Vec::new(),
-        drawn: Drawn { operations: Vec::new(), positions: Vec::new(), effects: vec![Vec::new(); keys] },
+        drawn: Drawn {
+            operations: Vec::new(),
+            positions: Vec::new(),
+            effects: vec![Vec::new(); keys],
+        },
     };
     for client in 0..shape.clients {
         let at = world.random.delay(100);
@@ -118,7 +125,9 @@ pub fn draw(shape: Shape) -> Drawn {
     let mut rank = 0;
     while let Some(Reverse((now, _, moment))) = world.queue.pop() {
         match moment {
-            Moment::Invoke { client } if world.drawn.operations.len() < shape.operations => world.invoke(now, rank, client),
+            Moment::Invoke { client } if world.drawn.operations.len() < shape.operations => {
+                world.invoke(now, rank, client)
+            }
             Moment::Invoke { .. } => continue,
             Moment::Effect { operation } => world.take_effect(operation, rank),
             Moment::Return { operation } => world.give_back(now, rank, operation),
@@ -144,7 +153,14 @@ impl World {
         self.drawn.positions.push(None);
         let outcome = if is_unknown { Outcome::Unknown } else { Outcome::Ok(Output::Done) };
         let id = operation as u64;
-        self.drawn.operations.push(Operation { id, client, input, outcome, invoked_at: rank, returned_at: rank });
+        self.drawn.operations.push(Operation {
+            id,
+            client,
+            input,
+            outcome,
+            invoked_at: rank,
+            returned_at: rank,
+        });
         if is_unknown {
             // The operation takes effect long after the client gave up, or never.
             if self.random.below(2) == 0 {
@@ -166,10 +182,15 @@ impl World {
         let few = |random: &mut Random| Bytes::from(format!("{}", random.below(5)));
         match (self.shape.mix, share) {
             (_, 0..40) => Input::Get { key: name },
-            (Mix::Unique, 40..65) | (Mix::PutGet, _) | (Mix::Appends, 40..42) => Input::Put { key: name, value: unique('v') },
-            (Mix::Unique, 65..85) | (Mix::Appends, _) => Input::Append { key: name, value: unique('a') },
+            (Mix::Unique, 40..65) | (Mix::PutGet, _) | (Mix::Appends, 40..42) => {
+                Input::Put { key: name, value: unique('v') }
+            }
+            (Mix::Unique, 65..85) | (Mix::Appends, _) => {
+                Input::Append { key: name, value: unique('a') }
+            }
             (Mix::Unique, _) => {
-                let remembered = self.last_seen.get(&(client, key)).filter(|_| self.random.below(2) == 0);
+                let remembered =
+                    self.last_seen.get(&(client, key)).filter(|_| self.random.below(2) == 0);
                 let expected = remembered.unwrap_or(&self.values[key]).clone();
                 Input::Cas { key: name, expected, value: unique('c') }
             }
@@ -187,8 +208,12 @@ impl World {
         let (new, output) = match &self.drawn.operations[operation].input {
             Input::Get { .. } => (old.clone(), Output::Value(old)),
             Input::Put { value, .. } => (Some(value.clone()), Output::Done),
-            Input::Append { value, .. } => (Some([old.unwrap_or_default(), value.clone()].concat().into()), Output::Done),
-            Input::Cas { expected, value, .. } if *expected == old => (Some(value.clone()), Output::Changed(true)),
+            Input::Append { value, .. } => {
+                (Some([old.unwrap_or_default(), value.clone()].concat().into()), Output::Done)
+            }
+            Input::Cas { expected, value, .. } if *expected == old => {
+                (Some(value.clone()), Output::Changed(true))
+            }
             Input::Cas { .. } => (old, Output::Changed(false)),
             Input::Delete { .. } => unreachable!("no mix deletes"),
         };

@@ -1,26 +1,31 @@
 //! The rows of the table: recorded histories, and generated ones of the shapes in `porcupine.csv`.
 //!
-//! A row's name consists of its values, keys, operations, clients, operations per million with an unknown outcome, and the
-//! fault. Not here: measuring (`main`).
+//! A row's name consists of its values, keys, operations, clients, operations per million with an
+//! unknown outcome, and the fault. Not here: measuring (`main`).
 
 use super::collections;
 use super::faults::{Fault, plant};
 use super::generate::{Drawn, Mix, Shape, draw};
 
-/// Porcupine's verdict on the file of this name (June 2026, Go 1.27), and its median time for the check alone, on one core. It
-/// had 60 s and 12 GB.
+/// Porcupine's verdict on the file of this name (June 2026, Go 1.27), and its median time for the
+/// check alone, on one core. It had 60 s and 12 GB.
 pub struct Row {
     pub name: String,
     pub porcupine_verdict: String,
     pub porcupine_ms: Option<f64>,
 }
 
-/// Generated histories that resemble the recorded ones: registers with compare-and-set under Jepsen, and appends by many
-/// clients.
-const LIKE_RECORDED: [&str; 4] =
-    ["small_k1_n200_c5_u30000_ok", "small_k1_n200_c5_u30000_stale", "appends_k10_n1000_c10_u0_ok", "appends_k10_n1000_c50_u0_ok"];
+/// Generated histories that resemble the recorded ones: registers with compare-and-set under
+/// Jepsen, and appends by many clients.
+const LIKE_RECORDED: [&str; 4] = [
+    "small_k1_n200_c5_u30000_ok",
+    "small_k1_n200_c5_u30000_stale",
+    "appends_k10_n1000_c10_u0_ok",
+    "appends_k10_n1000_c50_u0_ok",
+];
 
-/// All rows in the order of the table. Rows of recorded histories are included only if those are available.
+/// All rows in the order of the table. Rows of recorded histories are included only if those are
+/// available.
 pub fn rows(has_recorded: bool) -> Vec<Row> {
     let row = |line: &str| {
         let mut columns = line.split(',').map(str::to_owned);
@@ -29,7 +34,8 @@ pub fn rows(has_recorded: bool) -> Vec<Row> {
         Row { name, porcupine_verdict, porcupine_ms: ms.parse().ok() }
     };
     let is_recorded = |row: &Row| row.name.contains('.');
-    let ours = LIKE_RECORDED.iter().chain(&collections::ROWS).map(|name| row(&format!("{name},not run,")));
+    let ours =
+        LIKE_RECORDED.iter().chain(&collections::ROWS).map(|name| row(&format!("{name},not run,")));
     let peers = include_str!("porcupine.csv").lines().skip(1).map(row);
     peers.filter(|row| has_recorded || !is_recorded(row)).chain(ours).collect()
 }

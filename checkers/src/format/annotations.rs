@@ -1,6 +1,7 @@
 //! Events beside the operations of clients, such as faults that a nemesis injected and repaired.
 //!
-//! Jepsen writes each operation of its nemesis twice, at its beginning and at its end, both as `:info`.
+//! Jepsen writes each operation of its nemesis twice, at its beginning and at its end, both as
+//! `:info`.
 //! Not here: how such events are written (`edn`, `jepsen_log`).
 
 use crate::lookup::Lookup;
@@ -55,7 +56,9 @@ impl Annotations {
     /// Records the beginning or the end of an event. `by` is not a client.
     pub fn event(&mut self, by: &str, what: &str, details: String, now: u64, line: usize) {
         let open = self.open.or_insert(by.to_owned(), None);
-        if let Some(begun) = open.take().map(|at| &mut self.all[at]).filter(|begun| begun.what == what) {
+        if let Some(begun) =
+            open.take().map(|at| &mut self.all[at]).filter(|begun| begun.what == what)
+        {
             begun.ended_at = Some(now);
             if !details.is_empty() {
                 begun.details = details;
@@ -90,7 +93,16 @@ impl Annotations {
         line: usize,
     ) {
         let (by, what) = (by.to_owned(), what.to_owned());
-        self.all.push(Annotation { by, what, details, began_at, ended_at, undone_at: None, lasts, line });
+        self.all.push(Annotation {
+            by,
+            what,
+            details,
+            began_at,
+            ended_at,
+            undone_at: None,
+            lasts,
+            line,
+        });
     }
 
     pub fn into_all(self) -> Vec<Annotation> {

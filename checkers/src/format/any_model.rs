@@ -64,6 +64,7 @@ impl<M: Spelling> SpelledHistory for HistoryOf<'_, M> {
 
     fn is_read_only(&self, place: usize) -> bool {
         let operation = &self.operations[place];
-        self.model.is_read_only(Call { input: &operation.input, output: operation.outcome.output() })
+        self.model
+            .is_read_only(Call { input: &operation.input, output: operation.outcome.output() })
     }
 }

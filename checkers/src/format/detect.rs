@@ -7,7 +7,8 @@ use std::fmt;
 /// The file format of a history.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Format {
-    /// JSON: one object per operation, see [`jsonl`](super::jsonl), or one per invocation and return, as in EDN.
+    /// JSON: one object per operation, see [`jsonl`](super::jsonl), or one per invocation and
+    /// return, as in EDN.
     Jsonl,
     /// Maps of invocations and returns, see [`edn`](super::edn).
     Edn,
@@ -39,9 +40,13 @@ impl Format {
     /// use squall_checkers::format::Format;
     ///
     /// assert_eq!(Format::guess("{\"i\":0,\"c\":0,\"f\":\"get\"}"), Some(Format::Jsonl));
-    /// assert_eq!(Format::guess("[\n  {\"process\": 0, \"type\": \"invoke\""), Some(Format::Jsonl));
+    /// assert_eq!(
+    ///     Format::guess("[\n  {\"process\": 0, \"type\": \"invoke\""), Some(Format::Jsonl)
+    /// );
     /// assert_eq!(Format::guess("; a comment\n[{:process 0, :type :invoke"), Some(Format::Edn));
-    /// assert_eq!(Format::guess("INFO  jepsen.util - 0 :invoke :read nil"), Some(Format::JepsenLog));
+    /// assert_eq!(
+    ///     Format::guess("INFO  jepsen.util - 0 :invoke :read nil"), Some(Format::JepsenLog)
+    /// );
     /// assert_eq!(Format::guess("0\t:invoke\t:read\tnil"), Some(Format::JepsenLog));
     /// assert_eq!(Format::guess("Dear reader,"), None);
     /// ```
@@ -78,13 +83,23 @@ fn significant(mut text: &str) -> &str {
     }
 }
 
-/// Returns whether a text begins with a tagged map of EDN, such as `#jepsen.history.Op{:process 0}`.
+/// Returns whether a text begins with a tagged map of EDN, such as
+/// `#jepsen.history.Op{:process 0}`.
 pub(super) fn is_record(text: &str) -> bool {
-    let Some(tagged) = text.strip_prefix('#').filter(|tagged| tagged.starts_with(char::is_alphabetic)) else { return false };
+    let Some(tagged) =
+        text.strip_prefix('#').filter(|tagged| tagged.starts_with(char::is_alphabetic))
+    else {
+        return false;
+    };
     let rest = tagged.trim_start_matches(|c: char| !c.is_whitespace() && c != '{');
     let has_namespace = tagged[..tagged.len() - rest.len()].contains(['.', '/']);
     let is_on_the_line = rest.trim_start_matches([' ', '\t']).starts_with('{');
-    is_on_the_line || has_namespace && rest.trim_start().strip_prefix('{').is_some_and(|map| !map.trim_start().starts_with('"'))
+    is_on_the_line
+        || has_namespace
+            && rest
+                .trim_start()
+                .strip_prefix('{')
+                .is_some_and(|map| !map.trim_start().starts_with('"'))
 }
 
 impl fmt::Display for Format {

@@ -21,7 +21,16 @@ impl Place {
 
 /// The reason why a file is not a valid history.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{}:{}:{}: found {}, expected {}", printable(.file), .place.line, .place.column, printable(.found), printable(.expected))]
+#[
+    error(
+        "{}:{}:{}: found {}, expected {}",
+        printable(.file),
+        .place.line,
+        .place.column,
+        printable(.found),
+        printable(.expected)
+    )
+]
 pub struct FormatError {
     /// The file's name, as it was given.
     pub file: String,

@@ -1,7 +1,8 @@
 //! Combines invocations and returns into operations, for formats that have a line for each.
 //!
-//! The time of an event is its position among all events, because that is the order that such a history records.
-//! [`Order::OfTimes`](super::Order) takes the recorded times instead. Ids count invocations.
+//! The time of an event is its position among all events, because that is the order that such a
+//! history records. [`Order::OfTimes`](super::Order) takes the recorded times instead. Ids count
+//! invocations.
 //! Not here: how events are written (`maps`, `jepsen_log`).
 
 use std::collections::BTreeMap;
@@ -28,9 +29,15 @@ pub(super) enum Returned {
     Info,
 }
 
-/// Parses the type of an event, in capitals or not: `Some(None)` is an invocation, `None` an unknown type.
+/// Parses the type of an event, in capitals or not: `Some(None)` is an invocation, `None` an
+/// unknown type.
 pub(super) fn kind(name: &str) -> Option<Option<Returned>> {
-    let kinds = [("invoke", None), ("ok", Some(Returned::Ok)), ("fail", Some(Returned::Fail)), ("info", Some(Returned::Info))];
+    let kinds = [
+        ("invoke", None),
+        ("ok", Some(Returned::Ok)),
+        ("fail", Some(Returned::Fail)),
+        ("info", Some(Returned::Info)),
+    ];
     kinds.into_iter().find(|(known, _)| known.eq_ignore_ascii_case(name)).map(|(_, kind)| kind)
 }
 
@@ -93,26 +100,43 @@ impl Events<'_> {
     }
 
     /// Records that a source other than a client, such as the nemesis, begins or ends something.
-    pub fn beside(&mut self, by: &str, what: &str, details: &Value, time: Option<u64>, place: Place) {
+    pub fn beside(
+        &mut self,
+        by: &str,
+        what: &str,
+        details: &Value,
+        time: Option<u64>,
+        place: Place,
+    ) {
         let now = self.tick(time);
         self.annotations.event(by, what, details.details(), now, place.line);
         self.skipped += 1;
     }
 
     /// Records an event of a process that has no open operation.
-    pub fn remark(&mut self, process: u64, what: &str, details: &Value, time: Option<u64>, place: Place) {
+    pub fn remark(
+        &mut self,
+        process: u64,
+        what: &str,
+        details: &Value,
+        time: Option<u64>,
+        place: Place,
+    ) {
         let now = self.tick(time);
         self.annotations.remark(&process.to_string(), what, details.details(), now, place.line);
         self.skipped += 1;
     }
 
-    /// Returns the number of a process with a name, if it is a client. It is one from its first operation of the model on.
-    /// The nemesis never is.
+    /// Returns the number of a process with a name, if it is a client. It is one from its first
+    /// operation of the model on. The nemesis never is.
     pub fn client(&mut self, name: &str, returned: Option<Returned>, f: &str) -> Option<u64> {
         if let Some(number) = self.names.get(name) {
             return Some(*number);
         }
-        if name == "nemesis" || returned == Some(Returned::Info) || named(self.operations.names(), f).is_err() {
+        if name == "nemesis"
+            || returned == Some(Returned::Info)
+            || named(self.operations.names(), f).is_err()
+        {
             return None;
         }
         let number = NAMED_FROM + self.names.len() as u64;
@@ -135,7 +159,10 @@ impl Events<'_> {
         if let Some(open) = self.open.get(&process) {
             let wrong = Wrong::new(
                 format!("a second invocation of process {process}"),
-                format!("the return of its `{}` of line {} first", open.named.name, open.invoked.line),
+                format!(
+                    "the return of its `{}` of line {} first",
+                    open.named.name, open.invoked.line
+                ),
             );
             return Err(wrong.at(place));
         }
@@ -145,7 +172,9 @@ impl Events<'_> {
             self.lines.reserve(self.expected);
         }
         let now = self.tick(time);
-        self.operations.invoke(open.position as u64, process, &asked, now).map_err(|wrong| wrong.at(place))?;
+        self.operations
+            .invoke(open.position as u64, process, &asked, now)
+            .map_err(|wrong| wrong.at(place))?;
         self.lines.push(place.line);
         self.open.insert(process, open);
         Ok(())
@@ -153,7 +182,11 @@ impl Events<'_> {
 
     fn opened(&mut self, event: &Event<'_>) -> Result<(Open, Asked), Wrong> {
         let named = named(self.operations.names(), event.f)?;
-        let pair = if event.key.is_none() { self.pairs.split(self.operations.names(), named.shape, event.value) } else { None };
+        let pair = if event.key.is_none() {
+            self.pairs.split(self.operations.names(), named.shape, event.value)
+        } else {
+            None
+        };
         let (tuple, value) = match pair {
             Some([key, value]) => (Some(key.clone()), value.clone()),
             None => (None, event.value.clone()),
@@ -170,7 +203,17 @@ impl Events<'_> {
             }
             (Shape::Cas, value) => return Err(Wrong::value(value, "`[expected new]`")),
         };
-        Ok((Open { position: self.operations.count(), named, value, tuple, key: invoked_on, invoked: event.place }, asked))
+        Ok((
+            Open {
+                position: self.operations.count(),
+                named,
+                value,
+                tuple,
+                key: invoked_on,
+                invoked: event.place,
+            },
+            asked,
+        ))
     }
 
     /// Records a return.
@@ -182,7 +225,9 @@ impl Events<'_> {
         let open = self.take(event)?;
         let now = self.tick(event.time);
         match returned {
-            Returned::Fail if self.failed_cas == FailedCas::SawAnotherValue && open.is_repeated_cas(event) => {
+            Returned::Fail
+                if self.failed_cas == FailedCas::SawAnotherValue && open.is_repeated_cas(event) =>
+            {
                 self.operations.answer(open.position, Some(&Value::Bool(false)), now)
             }
             Returned::Ok => self.answer(&open, event, now),
@@ -203,12 +248,18 @@ impl Events<'_> {
                 self.operations.answer(open.position, Some(&value), now)
             }
             Shape::Write if is_repeated => self.operations.answer(open.position, None, now),
-            Shape::Cas if is_repeated => self.operations.answer(open.position, Some(&Value::Bool(true)), now),
+            Shape::Cas if is_repeated => {
+                self.operations.answer(open.position, Some(&Value::Bool(true)), now)
+            }
             // Some clients return the answer here, for example whether an element was new.
-            Shape::Write | Shape::Cas => self
-                .operations
-                .answer(open.position, Some(value), now)
-                .map_err(|_| Wrong::value(value, format!("the value that it was invoked with in line {}", open.invoked.line))),
+            Shape::Write | Shape::Cas => {
+                self.operations.answer(open.position, Some(value), now).map_err(|_| {
+                    Wrong::value(
+                        value,
+                        format!("the value that it was invoked with in line {}", open.invoked.line),
+                    )
+                })
+            }
         }
     }
 
@@ -216,18 +267,25 @@ impl Events<'_> {
     fn take(&mut self, event: &Event<'_>) -> Result<Open, Wrong> {
         let process = event.process;
         let named = named(self.operations.names(), event.f)?;
-        let missing = || Wrong::new(format!("a return of process {process}"), "an invocation of it before");
+        let missing =
+            || Wrong::new(format!("a return of process {process}"), "an invocation of it before");
         let open = self.open.remove(&process).ok_or_else(missing)?;
         if let (Some(key), Some(invoked_on)) = (event.key, &open.key)
             && key_bytes(key)? != *invoked_on
         {
-            return Err(Wrong::value(key, format!("the key that process {process} has invoked in line {}", open.invoked.line)));
+            return Err(Wrong::value(
+                key,
+                format!("the key that process {process} has invoked in line {}", open.invoked.line),
+            ));
         }
         if named == open.named {
             return Ok(open);
         }
         let found = format!("process {process} returning from `{}`", named.name);
-        Err(Wrong::new(found, format!("from `{}`, which it invoked in line {}", open.named.name, open.invoked.line)))
+        Err(Wrong::new(
+            found,
+            format!("from `{}`, which it invoked in line {}", open.named.name, open.invoked.line),
+        ))
     }
 }
 
@@ -237,8 +295,12 @@ impl Open {
         match (&self.tuple, event.value) {
             (None, value) => Ok(value),
             (Some(_), Value::Null) => Ok(&Value::Null),
-            (Some(key), Value::List(pair)) if pair.len() == 2 && pair[0].is_same(key) => Ok(&pair[1]),
-            (Some(key), value) => Err(Wrong::value(value, format!("`[{} value]`, as it was invoked", key.describe()))),
+            (Some(key), Value::List(pair)) if pair.len() == 2 && pair[0].is_same(key) => {
+                Ok(&pair[1])
+            }
+            (Some(key), value) => {
+                Err(Wrong::value(value, format!("`[{} value]`, as it was invoked", key.describe())))
+            }
         }
     }
 

@@ -6,15 +6,18 @@
 //! 4    :info   :write  1    connection refused
 //! ```
 //!
-//! A line has the process, type, operation and value, as in [`super::edn`], then an error as free text. Jepsen's loggers
-//! are `jepsen.util` and `jepsen.print`. If neither has printed an operation, every line counts that has a process, a
-//! type and an operation one after the other. Other lines are skipped and counted. In a `history.txt` only the
-//! continuation lines of an error may lack an operation.
+//! A line has the process, type, operation and value, as in [`super::edn`], then an error as free
+//! text. Jepsen's loggers are `jepsen.util` and `jepsen.print`. If neither has printed an
+//! operation, every line counts that has a process, a type and an operation one after the other.
+//! Other lines are skipped and counted. In a `history.txt` only the continuation lines of an error
+//! may lack an operation.
 //!
-//! An operation that was wrapped over several lines is joined again, if there is only one way to do so. A skipped line that
-//! looks like an operation, or like the rest of a value, is reported ([`Recording::suspect_lines`](super::Recording)).
+//! An operation that was wrapped over several lines is joined again, if there is only one way to do
+//! so. A skipped line that looks like an operation, or like the rest of a value, is reported
+//! ([`Recording::suspect_lines`](super::Recording)).
 //!
-//! A line of `jepsen.core` at the beginning or end of a test separates runs, each on an empty system.
+//! A line of `jepsen.core` at the beginning or end of a test separates runs, each on an empty
+//! system.
 //! Not here: matching returns to invocations (`events`).
 
 use std::borrow::Cow;
@@ -42,15 +45,24 @@ pub(super) fn is_log(text: &str) -> bool {
 }
 
 /// Reads a whole file. `expected` is the approximate number of operations.
-pub(super) fn read(operations: &mut dyn Operations, text: &str, options: &ReadOptions, expected: usize) -> Result<(), Misplaced> {
+pub(super) fn read(
+    operations: &mut dyn Operations,
+    text: &str,
+    options: &ReadOptions,
+    expected: usize,
+) -> Result<(), Misplaced> {
     if options.order == Order::OfTimes {
-        return Err(
-            Wrong::new("a log, whose operations have no times", "EDN or JSON, if times are to give the order").at(Place::line(1))
-        );
+        return Err(Wrong::new(
+            "a log, whose operations have no times",
+            "EDN or JSON, if times are to give the order",
+        )
+        .at(Place::line(1)));
     }
     let mut look = Look::of(text);
-    let invocations = Lines::new(text, look).filter_map(move |(_, line)| look.find(&line)?.invocation());
-    let mut runs = Runs::new(operations, Format::JepsenLog, options, expected, Box::new(invocations));
+    let invocations =
+        Lines::new(text, look).filter_map(move |(_, line)| look.find(&line)?.invocation());
+    let mut runs =
+        Runs::new(operations, Format::JepsenLog, options, expected, Box::new(invocations));
     // True after an operation that ends with its value.
     let mut follows_value = false;
     let mut lines = Lines::new(text, look);
@@ -68,13 +80,17 @@ pub(super) fn read(operations: &mut dyn Operations, text: &str, options: &ReadOp
             }
             None if line.trim().is_empty() => {}
             None if is_comment(&line) => runs.events.skipped += 1,
-            None if look == Look::Bare { may_continue: false } => return Err(no_operation().at(Place::line(number))),
+            None if look == Look::Bare { may_continue: false } => {
+                return Err(no_operation().at(Place::line(number)));
+            }
             None => {
                 if line.contains("jepsen.core") && TURNS.iter().any(|turn| line.contains(turn)) {
                     runs.next()?;
                 }
                 runs.events.skipped += 1;
-                if has_type_and_operation(&line) || follows_value && line.split_whitespace().count() == 1 {
+                if has_type_and_operation(&line)
+                    || follows_value && line.split_whitespace().count() == 1
+                {
                     runs.events.suspect_lines.push(number);
                 }
                 follows_value = false;
@@ -90,13 +106,16 @@ pub(super) fn read(operations: &mut dyn Operations, text: &str, options: &ReadOp
 
 /// Returns whether a type and an operation follow each other somewhere in a line.
 fn has_type_and_operation(line: &str) -> bool {
-    let is_kind = |word: &str| word.strip_prefix(':').is_some_and(|kind| events::kind(kind).is_some());
+    let is_kind =
+        |word: &str| word.strip_prefix(':').is_some_and(|kind| events::kind(kind).is_some());
     let words = || line.split_whitespace();
     // Jepsen's analysis prints maps, in which the type follows `:type`.
-    !line.contains(":type") && words().zip(words().skip(1)).any(|(kind, f)| is_kind(kind) && f.starts_with(':'))
+    !line.contains(":type")
+        && words().zip(words().skip(1)).any(|(kind, f)| is_kind(kind) && f.starts_with(':'))
 }
 
-/// The lines of a log with their numbers. The parts of an operation that was wrapped are one line again.
+/// The lines of a log with their numbers. The parts of an operation that was wrapped are one line
+/// again.
 struct Lines<'a> {
     rest: std::str::Lines<'a>,
     /// The number of lines so far.
@@ -109,16 +128,21 @@ impl<'a> Lines<'a> {
         Self { rest: text.lines(), count: 0, look }
     }
 
-    /// Joins a line with the next ones until they are an operation. Returns it, and the number of lines that were added.
+    /// Joins a line with the next ones until they are an operation. Returns it, and the number of
+    /// lines that were added.
     fn joined(&self, line: &str, between: &str) -> Option<(String, usize)> {
         let mut joined = line.to_owned();
-        let is_part = |next: &&str| !self.look.find(next).is_some_and(|found| found.is_operation()) && logger_end(next).is_none();
+        let is_part = |next: &&str| {
+            !self.look.find(next).is_some_and(|found| found.is_operation())
+                && logger_end(next).is_none()
+        };
         for (added, next) in (1..).zip(self.rest.clone().take(PARTS_MAX).take_while(is_part)) {
             joined.extend([between, next]);
             match self.look.find(&joined).map(|found| found.said()) {
                 // After a value that was read, free text would rather be another line of the log.
                 Some(Ok(said)) => {
-                    return (said.error.is_empty() || said.returned != Some(Returned::Ok)).then_some((joined, added));
+                    return (said.error.is_empty() || said.returned != Some(Returned::Ok))
+                        .then_some((joined, added));
                 }
                 Some(Err(_)) => {}
                 None => return None,
@@ -135,7 +159,10 @@ impl<'a> Iterator for Lines<'a> {
         let line = self.rest.next()?;
         self.count += 1;
         let number = self.count;
-        if line.trim().is_empty() || is_comment(line) || self.look.find(line).is_some_and(|found| found.said().is_ok()) {
+        if line.trim().is_empty()
+            || is_comment(line)
+            || self.look.find(line).is_some_and(|found| found.said().is_ok())
+        {
             return Some((number, line.into()));
         }
         // Some programs wrap at a space and drop it, and others wrap inside of a word.
@@ -161,7 +188,8 @@ enum Look {
     Logger,
     /// After the output of any other logger.
     Anywhere,
-    /// At the beginning of the line. If `may_continue`, the line may instead continue the error of the last operation.
+    /// At the beginning of the line. If `may_continue`, the line may instead continue the error of
+    /// the last operation.
     Bare { may_continue: bool },
 }
 
@@ -180,13 +208,16 @@ impl Look {
         match self {
             Self::Logger => after_logger(line),
             Self::Anywhere => anywhere(line),
-            Self::Bare { may_continue } => LogLine::new(line).filter(|found| !may_continue || found.is_operation()),
+            Self::Bare { may_continue } => {
+                LogLine::new(line).filter(|found| !may_continue || found.is_operation())
+            }
         }
     }
 
     /// Returns whether two lines have the same operation.
     fn is_same(self, one: &str, other: &str) -> bool {
-        let [one, other] = [one, other].map(|line| self.find(line).map(|found| (found.process, found.said())));
+        let [one, other] =
+            [one, other].map(|line| self.find(line).map(|found| (found.process, found.said())));
         one == other
     }
 }
@@ -236,7 +267,8 @@ impl<'a> LogLine<'a> {
     fn is_operation(&self) -> bool {
         let mut words = self.rest.split_whitespace();
         let kind = words.next().and_then(|word| word.strip_prefix(':'));
-        kind.is_some_and(|kind| events::kind(kind).is_some()) && words.next().is_some_and(|f| f.len() > 1 && f.starts_with(':'))
+        kind.is_some_and(|kind| events::kind(kind).is_some())
+            && words.next().is_some_and(|f| f.len() > 1 && f.starts_with(':'))
     }
 
     /// Returns the name and the value of an invocation.
@@ -250,7 +282,9 @@ impl<'a> LogLine<'a> {
         let has_error = !error.is_empty();
         let events = &mut runs.events;
         let f = f.name().unwrap_or_default();
-        let too_large = |_| Wrong::new(format!("process {}", self.process), "a process number of 64 bits").at(place);
+        let too_large = |_| {
+            Wrong::new(format!("process {}", self.process), "a process number of 64 bits").at(place)
+        };
         let process = match self.process.strip_prefix(':') {
             None => self.process.parse().map_err(too_large)?,
             Some(name) => {
@@ -264,7 +298,9 @@ impl<'a> LogLine<'a> {
         let event = Event { process, f, key: None, value: &value, has_error, time: None, place };
         match returned {
             None => events.invoke(&event)?,
-            Some(Returned::Info) if !events.has_open(process) => events.remark(process, f, &value, None, place),
+            Some(Returned::Info) if !events.has_open(process) => {
+                events.remark(process, f, &value, None, place)
+            }
             Some(returned) => events.ret(returned, &event)?,
         }
         Ok(has_error)
@@ -274,18 +310,25 @@ impl<'a> LogLine<'a> {
         let (kind, rest) = syntax::first(self.rest)?.ok_or_else(no_operation)?;
         let expected = ":invoke, :ok, :fail or :info";
         let name = kind.name().ok_or_else(|| Wrong::value(&kind, expected))?;
-        let returned = events::kind(name).ok_or_else(|| Wrong::new(format!("type :{name}"), expected))?;
-        let (f, rest) = syntax::first(rest)?.filter(|(f, _)| f.name().is_some()).ok_or_else(no_operation)?;
+        let returned =
+            events::kind(name).ok_or_else(|| Wrong::new(format!("type :{name}"), expected))?;
+        let (f, rest) =
+            syntax::first(rest)?.filter(|(f, _)| f.name().is_some()).ok_or_else(no_operation)?;
         let (value, error) = match (returned, syntax::first(rest)) {
             (_, Ok(Some((value, error)))) => (value, error),
             // The error may stand in place of the value.
             (Some(Returned::Fail | Returned::Info), _) => (Value::Null, rest),
-            (_, Ok(None)) => return Err(Wrong::new("the end of the line", "a value: is the file cut off?")),
+            (_, Ok(None)) => {
+                return Err(Wrong::new("the end of the line", "a value: is the file cut off?"));
+            }
             (_, Err(wrong)) => return Err(wrong),
         };
         let error = error.trim();
         if returned.is_none() && !error.is_empty() {
-            return Err(Wrong::new(format!("`{}` after the value", error.chars().take(40).collect::<String>()), "nothing more"));
+            return Err(Wrong::new(
+                format!("`{}` after the value", error.chars().take(40).collect::<String>()),
+                "nothing more",
+            ));
         }
         Ok(Said { returned, f, value, error })
     }
@@ -304,9 +347,18 @@ struct Said<'a> {
 
 /// Checks that a last line without a line end is not cut off. It must be an operation or a comment.
 fn is_whole(last: &str, look: Look) -> Result<(), Wrong> {
-    let is_part_of_nil = |said: Said<'_>| matches!(&said.value, Value::Other(word) if "nil".starts_with(word.as_str()));
-    if is_comment(last) || look.find(last).is_some_and(|found| !found.said().is_ok_and(is_part_of_nil)) {
+    let is_part_of_nil = |said: Said<'_>| {
+        matches!(
+            &said.value, Value::Other(word) if "nil".starts_with(word.as_str())
+        )
+    };
+    if is_comment(last)
+        || look.find(last).is_some_and(|found| !found.said().is_ok_and(is_part_of_nil))
+    {
         return Ok(());
     }
-    Err(Wrong::new("a last line without an end", "an operation, or the end of the line: is the file cut off?"))
+    Err(Wrong::new(
+        "a last line without an end",
+        "an operation, or the end of the line: is the file cut off?",
+    ))
 }

@@ -10,7 +10,8 @@
 //! | `time` | if it is a whole number, nanoseconds, see [`super::clocks`] |
 //! | `index` | if given and not negative, it must rise, unless times give the order; if it begins again at 0, another run begins, on an empty system |
 //!
-//! Other keys are ignored. Events of the nemesis are annotations, and so is an `info` of a process without an open operation.
+//! Other keys are ignored. Events of the nemesis are annotations, and so is an `info` of a process
+//! without an open operation.
 //! Not here: matching returns to invocations (`events`).
 
 use crate::lookup::Lookup;
@@ -46,7 +47,8 @@ enum Who<'a> {
 }
 
 impl<'m> Maps<'m> {
-    /// `expected` is the approximate number of operations. `all` lists the maps of the file, for decisions that need a look ahead.
+    /// `expected` is the approximate number of operations. `all` lists the maps of the file, for
+    /// decisions that need a look ahead.
     pub fn new<I: Iterator<Item = Value> + 'm>(
         operations: &'m mut dyn Operations,
         format: Format,
@@ -56,7 +58,13 @@ impl<'m> Maps<'m> {
     ) -> Self {
         let times = || Times::of(|| all().filter_map(|map| map.get("time").cloned()));
         Self {
-            runs: Runs::new(operations, format, options, expected, Box::new(all().filter_map(|map| invocation(&map)))),
+            runs: Runs::new(
+                operations,
+                format,
+                options,
+                expected,
+                Box::new(all().filter_map(|map| invocation(&map))),
+            ),
             times: (options.order == Order::OfTimes).then(times),
             clocks: Clocks::default(),
             index: None,
@@ -97,7 +105,8 @@ impl<'m> Maps<'m> {
         let process = match who {
             Who::Process(process) => process,
             Who::Named(name) => {
-                let Some(process) = self.runs.events.client(name, returned, f.unwrap_or_default()) else {
+                let Some(process) = self.runs.events.client(name, returned, f.unwrap_or_default())
+                else {
                     self.runs.events.beside(name, f.unwrap_or_default(), value, time, place);
                     return Ok(());
                 };
@@ -111,7 +120,10 @@ impl<'m> Maps<'m> {
         let f = match (f, self.field(map, "f").map_err(at)?) {
             (Some(f), _) => f,
             (None, other) => {
-                return Err(at(Wrong::value(other, format!("the name of an operation, such as `{}read`", self.sigil))));
+                return Err(at(Wrong::value(
+                    other,
+                    format!("the name of an operation, such as `{}read`", self.sigil),
+                )));
             }
         };
         let key = map.get("key").filter(|key| **key != Value::Null);
@@ -124,11 +136,15 @@ impl<'m> Maps<'m> {
     }
 
     fn who<'a>(&self, map: &'a Value) -> Result<Who<'a>, Wrong> {
-        let expected = || format!("the number of a process, or a name such as `{}nemesis`", self.sigil);
+        let expected =
+            || format!("the number of a process, or a name such as `{}nemesis`", self.sigil);
         match self.field(map, "process")? {
-            Value::Int(process) => u64::try_from(*process)
-                .map(Who::Process)
-                .map_err(|_| Wrong::new(format!("process {process}"), "a process number of 64 bits, not negative")),
+            Value::Int(process) => u64::try_from(*process).map(Who::Process).map_err(|_| {
+                Wrong::new(
+                    format!("process {process}"),
+                    "a process number of 64 bits, not negative",
+                )
+            }),
             other => match other.name() {
                 Some(name) => Ok(name.parse().map_or(Who::Named(name), Who::Process)),
                 None => Err(Wrong::value(other, expected())),
@@ -151,9 +167,17 @@ impl<'m> Maps<'m> {
         let of_order = match &self.times {
             None => None,
             Some(times) => Some(given.and_then(|time| times.number(time)).ok_or_else(|| {
-                let found =
-                    given.map_or_else(|| format!("no `{sigil}time`"), |time| format!("`{sigil}time` {}", time.describe()));
-                Wrong::new(found, format!("a time in every map, since the order is to be read from it: {}", times::EXPECTED))
+                let found = given.map_or_else(
+                    || format!("no `{sigil}time`"),
+                    |time| format!("`{sigil}time` {}", time.describe()),
+                );
+                Wrong::new(
+                    found,
+                    format!(
+                        "a time in every map, since the order is to be read from it: {}",
+                        times::EXPECTED
+                    ),
+                )
             })?),
         };
         let time = match (of_order, given) {
@@ -168,36 +192,45 @@ impl<'m> Maps<'m> {
                 (Some(times), Ok(number)) => times.describe(number),
                 _ => time.to_string(),
             };
-            self.clocks.check(process, time, order, describe).map_err(|wrong| self.in_words_of("time", wrong))?;
+            self.clocks
+                .check(process, time, order, describe)
+                .map_err(|wrong| self.in_words_of("time", wrong))?;
         }
         Ok(of_order)
     }
 
     /// Returns whether the index starts again. Operations without a number have -1.
     fn begins_again(&mut self, map: &Value) -> Result<bool, Wrong> {
-        let Some(index) = self.number(map, "index")?.filter(|index| 0 <= *index) else { return Ok(false) };
+        let Some(index) = self.number(map, "index")?.filter(|index| 0 <= *index) else {
+            return Ok(false);
+        };
         if self.runs.options.order == Order::OfTimes {
-            // Indexes may come in any order. If each client counts its own, the 0 of another client begins no run.
+            // Indexes may come in any order. If each client counts its own, the 0 of another client
+            // begins no run.
             let process = self.field(map, "process")?;
-            let is_known = std::mem::replace(self.processes.or_insert(process.describe(), false), true);
+            let is_known =
+                std::mem::replace(self.processes.or_insert(process.describe(), false), true);
             if matches!(process, Value::Int(_)) {
                 // After a timeout, a client continues under another number.
                 self.share_indexes |= !is_known && index > 0 && !self.has_timed_out;
-                self.has_timed_out |= map.get("type").and_then(Value::name).and_then(events::kind) == Some(Some(Returned::Info));
+                self.has_timed_out |= map.get("type").and_then(Value::name).and_then(events::kind)
+                    == Some(Some(Returned::Info));
             }
-            return Ok(index == 0 && self.index.replace(0).is_some() && (is_known || self.share_indexes));
+            return Ok(index == 0
+                && self.index.replace(0).is_some()
+                && (is_known || self.share_indexes));
         }
         match self.index.replace(index) {
             Some(last) if index == 0 && 0 < last => Ok(true),
-            Some(last) if index <= last => {
-                Err(self.in_words_of("index", Wrong::new(index.to_string(), format!("more than {last}"))))
-            }
+            Some(last) if index <= last => Err(self
+                .in_words_of("index", Wrong::new(index.to_string(), format!("more than {last}")))),
             _ => Ok(false),
         }
     }
 
     fn field<'a>(&self, map: &'a Value, name: &str) -> Result<&'a Value, Wrong> {
-        map.get(name).ok_or_else(|| Wrong::new(format!("no `{}{name}`", self.sigil), "it in every map"))
+        map.get(name)
+            .ok_or_else(|| Wrong::new(format!("no `{}{name}`", self.sigil), "it in every map"))
     }
 
     /// Reads an optional number.
@@ -205,7 +238,9 @@ impl<'m> Maps<'m> {
         match map.get(name) {
             None | Some(Value::Null) => Ok(None),
             Some(Value::Int(number)) => Ok(Some(*number)),
-            Some(other) => Err(Wrong::value(other, format!("`{}{name}`, a whole number", self.sigil))),
+            Some(other) => {
+                Err(Wrong::value(other, format!("`{}{name}`, a whole number", self.sigil)))
+            }
         }
     }
 

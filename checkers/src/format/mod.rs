@@ -6,13 +6,14 @@
 //! - **EDN**, as Jepsen's `history.edn`: one map per invocation and return ([`edn`]);
 //! - **Jepsen's log** and its `history.txt`: one line per invocation and return ([`jepsen_log`]).
 //!
-//! Each may be compressed with gzip. [`spelling`] lists the names of each model's operations in all formats. The guide in
-//! `checkers/docs/formats.md` has an example of each.
+//! Each may be compressed with gzip. [`spelling`] lists the names of each model's operations in all
+//! formats. The guide in `checkers/docs/formats.md` has an example of each.
 //!
-//! Errors name the file, line and column, what was found and what was expected. These are refused: files that are empty,
-//! cut off, too large for the memory or not text, lines that are not operations, operations of another model, values of
-//! the wrong type, returns without an invocation, a second invocation of a process whose first is open, ids used twice,
-//! times that run backwards. An invocation that never returns is valid: its outcome is unknown.
+//! Errors name the file, line and column, what was found and what was expected. These are refused:
+//! files that are empty, cut off, too large for the memory or not text, lines that are not
+//! operations, operations of another model, values of the wrong type, returns without an
+//! invocation, a second invocation of a process whose first is open, ids used twice, times that run
+//! backwards. An invocation that never returns is valid: its outcome is unknown.
 //!
 //! This module opens no files: it takes bytes and returns text.
 //! Read next: [`read`], `maps`, `events`.
@@ -91,14 +92,20 @@ const META_BYTES_MAX: u64 = 1 << 20;
 /// );
 /// # Ok::<(), squall_checkers::format::FormatError>(())
 /// ```
-pub fn read<M: Spelling>(model: &M, file: &str, bytes: &[u8], format: Option<Format>) -> Result<RecordedOf<M>, FormatError> {
+pub fn read<M: Spelling>(
+    model: &M,
+    file: &str,
+    bytes: &[u8],
+    format: Option<Format>,
+) -> Result<RecordedOf<M>, FormatError> {
     let options = ReadOptions { format, ..ReadOptions::default() };
     let mut runs = read_all(model, file, bytes, &options)?;
     match (runs.pop(), runs.len()) {
         (Some(run), 0) => Ok(run.recorded),
         (run, others) => {
             let line = run.and_then(|run| run.recorded.lines.first().copied()).unwrap_or(1);
-            let wrong = Wrong::new(format!("{} runs, the last of which begins here", others + 1), "one");
+            let wrong =
+                Wrong::new(format!("{} runs, the last of which begins here", others + 1), "one");
             Err(wrong.at(Place::line(line)).in_file(file))
         }
     }
@@ -124,7 +131,10 @@ pub fn read<M: Spelling>(model: &M, file: &str, bytes: &[u8], format: Option<For
 ///              {:process :nemesis, :type :info, :f :stop-partition}";
 /// let runs = read_all(&Register::default(), "history.edn", file, &ReadOptions::default())?;
 /// let [partition, repair] = &runs[0].annotations[..] else { panic!("there are two") };
-/// assert_eq!((&*partition.what, &*partition.details, partition.line), ("start-partition", "[:isolated [n1]]", 2));
+/// assert_eq!(
+///     (&*partition.what, &*partition.details, partition.line),
+///     ("start-partition", "[:isolated [n1]]", 2)
+/// );
 /// assert_eq!((partition.ended_at, partition.undone_at), (Some(3), Some(repair.began_at)));
 /// # Ok::<(), squall_checkers::format::FormatError>(())
 /// ```
@@ -139,7 +149,11 @@ pub fn read_all<M: Spelling>(
     Ok(operations.into_runs())
 }
 
-fn runs(operations: &mut dyn Operations, bytes: &[u8], options: &ReadOptions) -> Result<(), Misplaced> {
+fn runs(
+    operations: &mut dyn Operations,
+    bytes: &[u8],
+    options: &ReadOptions,
+) -> Result<(), Misplaced> {
     let bytes = packed::unpack(bytes, options.memory_bytes)?;
     let text = &*text::decode(&bytes)?;
     if text.trim().is_empty() {
@@ -148,7 +162,11 @@ fn runs(operations: &mut dyn Operations, bytes: &[u8], options: &ReadOptions) ->
     }
     let guessed = Format::guess(text);
     let format = options.format.or(guessed).ok_or_else(|| {
-        Wrong::new("none of the known formats", "JSONL, EDN or Jepsen's log; a format can be asked for").at(Place::line(1))
+        Wrong::new(
+            "none of the known formats",
+            "JSONL, EDN or Jepsen's log; a format can be asked for",
+        )
+        .at(Place::line(1))
     })?;
     let expected = room::operations(text, format, operations.each_bytes(), options)?;
     let read = match format {
@@ -168,6 +186,7 @@ fn runs(operations: &mut dyn Operations, bytes: &[u8], options: &ReadOptions) ->
 pub fn model_named(bytes: &[u8]) -> Option<String> {
     let bytes = packed::beginning(bytes, META_BYTES_MAX).ok()?;
     // The beginning may end inside of a character.
-    let text = (0..4).find_map(|cut| text::decode(&bytes[..bytes.len().saturating_sub(cut)]).ok())?;
+    let text =
+        (0..4).find_map(|cut| text::decode(&bytes[..bytes.len().saturating_sub(cut)]).ok())?;
     jsonl::model(&text)
 }

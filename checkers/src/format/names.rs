@@ -49,15 +49,26 @@ pub trait ModelVisitor {
 #[non_exhaustive]
 pub enum UnknownModel {
     /// No model has this name.
-    #[error("found model `{}`, expected one of: {}{}", printable(.0), MODELS.join(", "), advice(.0))]
+    #[
+        error(
+            "found model `{}`, expected one of: {}{}", printable(.0), MODELS.join(", "), advice(.0)
+        )
+    ]
     Name(String),
     /// The model has no initial value.
     #[deprecated(note = "every model has one; see `State`")]
-    #[error("found an initial value for the model `{0}`, expected it only for register and cas-register")]
+    #[error(
+        "found an initial value for the model `{0}`, expected it only for register and cas-register"
+    )]
     #[doc(hidden)]
     Initial(String),
     /// The model's objects cannot begin in this state.
-    #[error("found {} as the initial state of the model `{model}`, expected {expected}", printable(.found))]
+    #[
+        error(
+            "found {} as the initial state of the model `{model}`, expected {expected}",
+            printable(.found)
+        )
+    ]
     State {
         /// The model's name.
         model: String,
@@ -75,9 +86,9 @@ fn advice(name: &str) -> String {
 
 /// Calls the visitor with the model of this name.
 ///
-/// Its objects begin in the initial state, if one is given. For registers that is the value itself. Other models read
-/// JSON: a list for collections, a number for counters. A string needs no quotes. A JSON object gives the states of
-/// single keys.
+/// Its objects begin in the initial state, if one is given. For registers that is the value itself.
+/// Other models read JSON: a list for collections, a number for counters. A string needs no quotes.
+/// A JSON object gives the states of single keys.
 ///
 /// # Errors
 ///
@@ -96,10 +107,17 @@ fn advice(name: &str) -> String {
 /// }
 /// assert_eq!(with_model("queue", None, Operations), Ok(2));
 /// assert_eq!(with_model("queue", Some("[1, 2]".into()), Operations), Ok(2));
-/// assert!(with_model("queue", Some("1".into()), Operations).unwrap_err().to_string().contains("expected a list"));
+/// assert!(
+///     with_model("queue", Some("1".into()), Operations)
+///         .unwrap_err().to_string().contains("expected a list")
+/// );
 /// assert!(with_model("stack", None, Operations).unwrap_err().to_string().contains("append-list"));
 /// ```
-pub fn with_model<V: ModelVisitor>(name: &str, initial: Option<Bytes>, visitor: V) -> Result<V::Out, UnknownModel> {
+pub fn with_model<V: ModelVisitor>(
+    name: &str,
+    initial: Option<Bytes>,
+    visitor: V,
+) -> Result<V::Out, UnknownModel> {
     let begun = Begun { name, initial, visitor };
     match name {
         "register" => Ok(begun.visitor.judge(&Register { initial: begun.initial })),
@@ -126,7 +144,8 @@ struct Begun<'a, V> {
 
 impl<V: ModelVisitor> Begun<'_, V> {
     fn with<M: Spelling + Model<Key = Bytes>>(self, model: M) -> Result<V::Out, UnknownModel> {
-        // The usual state is wrapped as well, so that the visitor is compiled only once for the model.
+        // The usual state is wrapped as well, so that the visitor is compiled only once for the
+        // model.
         match initial::with_initial(model, self.initial.as_ref()) {
             Ok(model) => Ok(self.visitor.judge(&model)),
             Err(wrong) => Err(wrong_state(self.name, wrong)),

@@ -18,7 +18,9 @@ impl Decimal {
         let unsigned = text.strip_prefix(['-', '+']).unwrap_or(text);
         let (mantissa, exponent) = unsigned.split_once(['e', 'E']).unwrap_or((unsigned, "0"));
         let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
-        if whole.is_empty() || !whole.bytes().chain(fraction.bytes()).all(|byte| byte.is_ascii_digit()) {
+        if whole.is_empty()
+            || !whole.bytes().chain(fraction.bytes()).all(|byte| byte.is_ascii_digit())
+        {
             return None;
         }
         let all = [whole, fraction].concat();
@@ -27,7 +29,11 @@ impl Decimal {
         let exponent = i64::from(exponent.parse::<i32>().ok()?) - shift;
         let digits = kept.trim_start_matches('0').to_owned();
         let is_zero = digits.is_empty();
-        Some(Self { is_negative: text.starts_with('-') && !is_zero, digits, exponent: if is_zero { 0 } else { exponent } })
+        Some(Self {
+            is_negative: text.starts_with('-') && !is_zero,
+            digits,
+            exponent: if is_zero { 0 } else { exponent },
+        })
     }
 
     /// Returns the number if it is whole and fits.
@@ -41,7 +47,8 @@ impl Decimal {
         let dropped = usize::try_from(-exponent).unwrap_or(0);
         let digits = &self.digits[..self.digits.len().saturating_sub(dropped)];
         let number: i128 = if digits.is_empty() { 0 } else { digits.parse().ok()? };
-        let number = number.checked_mul(10_i128.checked_pow(u32::try_from(exponent.max(0)).ok()?)?)?;
+        let number =
+            number.checked_mul(10_i128.checked_pow(u32::try_from(exponent.max(0)).ok()?)?)?;
         Some(if self.is_negative { -number } else { number })
     }
 

@@ -1,6 +1,7 @@
 //! Collects the operations of a file in the types of their model.
 //!
-//! Readers handle only names and values, and are compiled once. [`OperationsOf`] is compiled once for each model.
+//! Readers handle only names and values, and are compiled once. [`OperationsOf`] is compiled once
+//! for each model.
 //! Not here: the names of operations (`spelling`), and matching returns to invocations (`events`).
 
 use super::error::{Misplaced, Place, Wrong};
@@ -26,13 +27,19 @@ impl Beside {
         match *error {
             HistoryError::DuplicateId { id, first_at, found_at } => {
                 let line = |at: usize| self.lines.get(at).copied().unwrap_or_default();
-                let (first, again) = (line(first_at).min(line(found_at)), line(first_at).max(line(found_at)));
-                Wrong::new(format!("operation id {id} again"), format!("unique ids; line {first} has it")).at(Place::line(again))
+                let (first, again) =
+                    (line(first_at).min(line(found_at)), line(first_at).max(line(found_at)));
+                Wrong::new(
+                    format!("operation id {id} again"),
+                    format!("unique ids; line {first} has it"),
+                )
+                .at(Place::line(again))
             }
-            HistoryError::ReturnBeforeInvocation { id, invoked_at, returned_at, .. } => {
-                Wrong::new(format!("operation {id} returning at {returned_at}"), format!("{invoked_at} or later"))
-                    .at(Place::line(1))
-            }
+            HistoryError::ReturnBeforeInvocation { id, invoked_at, returned_at, .. } => Wrong::new(
+                format!("operation {id} returning at {returned_at}"),
+                format!("{invoked_at} or later"),
+            )
+            .at(Place::line(1)),
         }
     }
 }
@@ -99,7 +106,8 @@ impl dyn Operations + '_ {
         }
     }
 
-    /// Returns an operation of the last run that ended, with its line; `None` after the last operation.
+    /// Returns an operation of the last run that ended, with its line; `None` after the last
+    /// operation.
     pub fn ended(&mut self, place: usize) -> Option<(Operation<(), ()>, usize)> {
         Some((self.sealed(place)?, *self.besides().last()?.lines.get(place)?))
     }
@@ -123,7 +131,12 @@ impl<'m, M: Spelling> OperationsOf<'m, M> {
         let mut runs = Vec::new();
         for (history, beside) in self.histories.into_iter().zip(self.besides) {
             let Beside { format, witness, lines, skipped, suspect_lines, annotations } = beside;
-            runs.push(Recording { format, recorded: Recorded { history, witness, lines, skipped }, annotations, suspect_lines });
+            runs.push(Recording {
+                format,
+                recorded: Recorded { history, witness, lines, skipped },
+                annotations,
+                suspect_lines,
+            });
         }
         runs
     }
@@ -152,7 +165,14 @@ impl<M: Spelling> Operations for OperationsOf<'_, M> {
 
     fn invoke(&mut self, id: u64, client: u64, asked: &Asked, at: u64) -> Result<(), Wrong> {
         let input = self.model.input_of(client, asked)?;
-        self.operations.push(Operation { id, client, input, outcome: Outcome::Unknown, invoked_at: at, returned_at: at });
+        self.operations.push(Operation {
+            id,
+            client,
+            input,
+            outcome: Outcome::Unknown,
+            invoked_at: at,
+            returned_at: at,
+        });
         Ok(())
     }
 

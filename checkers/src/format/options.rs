@@ -8,7 +8,8 @@ use super::{Format, FormatError};
 pub struct ReadOptions {
     /// The format; guessed if it is not given.
     pub format: Option<Format>,
-    /// The meaning of a failed compare-and-set, in formats that have a line per invocation and return.
+    /// The meaning of a failed compare-and-set, in formats that have a line per invocation and
+    /// return.
     pub failed_cas: FailedCas,
     /// The source of the order of events, in formats that have a line per invocation and return.
     pub order: Order,
@@ -18,7 +19,12 @@ pub struct ReadOptions {
 
 impl Default for ReadOptions {
     fn default() -> Self {
-        Self { format: None, failed_cas: FailedCas::default(), order: Order::default(), memory_bytes: 4 << 30 }
+        Self {
+            format: None,
+            failed_cas: FailedCas::default(),
+            order: Order::default(),
+            memory_bytes: 4 << 30,
+        }
     }
 }
 
@@ -42,8 +48,9 @@ pub enum FailedCas {
     /// It had no effect, for any reason: a lost race, no leader, another value.
     #[default]
     DidNotHappen,
-    /// The client saw another value than the expected one. This does not apply to a return that has an error, or another
-    /// value than the invocation. Choose it only if the client reports all other failures in another way.
+    /// The client saw another value than the expected one. This does not apply to a return that has
+    /// an error, or another value than the invocation. Choose it only if the client reports all
+    /// other failures in another way.
     SawAnotherValue,
 }
 
@@ -53,6 +60,7 @@ pub enum Order {
     /// The order of the lines. The times must agree with it, up to the precision of clocks.
     #[default]
     OfLines,
-    /// The times. Some recorders write an operation only after its return, or a file for each client.
+    /// The times. Some recorders write an operation only after its return, or a file for each
+    /// client.
     OfTimes,
 }

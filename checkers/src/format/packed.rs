@@ -21,16 +21,26 @@ const OTHERS: [(usize, &[u8], &str); 7] = [
     (257, b"ustar  \0", "tar"),
 ];
 
-/// Returns the content of a file. It is an error if the content of a compressed file is longer than `memory_bytes`.
+/// Returns the content of a file. It is an error if the content of a compressed file is longer than
+/// `memory_bytes`.
 pub(super) fn unpack(bytes: &[u8], memory_bytes: u64) -> Result<Cow<'_, [u8]>, Misplaced> {
     let refuse = |found: String, expected: &str| Wrong::new(found, expected).at(Place::line(1));
-    let content = beginning(bytes, memory_bytes.saturating_add(1))
-        .map_err(|error| refuse(format!("gzip that cannot be unpacked ({error})"), "a whole file: is it cut off?"))?;
+    let content = beginning(bytes, memory_bytes.saturating_add(1)).map_err(|error| {
+        refuse(format!("gzip that cannot be unpacked ({error})"), "a whole file: is it cut off?")
+    })?;
     if bytes.starts_with(GZIP) && memory_bytes < content.len() as u64 {
-        return Err(too_large(&format!("gzip that unpacks to more than {}", mib(memory_bytes)), memory_bytes));
+        return Err(too_large(
+            &format!("gzip that unpacks to more than {}", mib(memory_bytes)),
+            memory_bytes,
+        ));
     }
-    match OTHERS.iter().find(|(at, signature, _)| content.get(*at..).is_some_and(|rest| rest.starts_with(signature))) {
-        Some((.., name)) => Err(refuse(format!("a file packed with {name}"), "text, or text packed with gzip: unpack it first")),
+    match OTHERS.iter().find(|(at, signature, _)| {
+        content.get(*at..).is_some_and(|rest| rest.starts_with(signature))
+    }) {
+        Some((.., name)) => Err(refuse(
+            format!("a file packed with {name}"),
+            "text, or text packed with gzip: unpack it first",
+        )),
         None => Ok(content),
     }
 }

@@ -1,6 +1,8 @@
-//! Decides whether a vector of two is a key with a value, as Jepsen writes independent keys, or is itself the value.
+//! Decides whether a vector of two is a key with a value, as Jepsen writes independent keys, or is
+//! itself the value.
 //!
-//! The reads of a file tell. With independent keys they are invoked with `[key nil]`, and otherwise without a key.
+//! The reads of a file tell. With independent keys they are invoked with `[key nil]`, and otherwise
+//! without a key.
 //! Not here: the use of the key (`events`).
 
 use super::spelling::{Named, Shape, named};
@@ -9,7 +11,8 @@ use super::value::Value;
 /// The name and the value of each invocation of a file that has no field for its key.
 pub(super) type Invocations<'a> = Box<dyn Iterator<Item = (Value, Value)> + 'a>;
 
-/// The meaning of pairs in a file. It is decided at the first pair, so files without pairs are read only once.
+/// The meaning of pairs in a file. It is decided at the first pair, so files without pairs are read
+/// only once.
 pub(super) struct Pairs<'a> {
     invocations: Invocations<'a>,
     have_keys: Option<bool>,
@@ -20,10 +23,18 @@ impl<'a> Pairs<'a> {
         Self { invocations, have_keys: None }
     }
 
-    /// Splits the value of an invocation into a key and a value, if it has both. `names` are the operations of the model.
-    pub fn split<'v>(&mut self, names: &[Named], shape: Shape, value: &'v Value) -> Option<&'v [Value; 2]> {
+    /// Splits the value of an invocation into a key and a value, if it has both. `names` are the
+    /// operations of the model.
+    pub fn split<'v>(
+        &mut self,
+        names: &[Named],
+        shape: Shape,
+        value: &'v Value,
+    ) -> Option<&'v [Value; 2]> {
         let pair = pair(shape, value)?;
-        self.have_keys.get_or_insert_with(|| have_keys(names, &mut self.invocations)).then_some(pair)
+        self.have_keys
+            .get_or_insert_with(|| have_keys(names, &mut self.invocations))
+            .then_some(pair)
     }
 }
 

@@ -6,18 +6,26 @@ use super::{Format, ReadOptions};
 /// Smaller texts are not checked, because their operations take little memory in any case.
 const SMALL_BYTES: usize = 1 << 20;
 
-/// The memory per operation beside the operation itself: its line, its witness and two short values on the heap.
+/// The memory per operation beside the operation itself: its line, its witness and two short values
+/// on the heap.
 const BESIDE_BYTES: usize = size_of::<usize>() + size_of::<Option<u64>>() + 64;
 
-/// Returns the approximate number of operations, or 0 for a small text. It is an error if they exceed the memory that the
-/// options allow. Each takes `each_bytes` in the types of its model.
-pub(super) fn operations(text: &str, format: Format, each_bytes: usize, options: &ReadOptions) -> Result<usize, Misplaced> {
+/// Returns the approximate number of operations, or 0 for a small text. It is an error if they
+/// exceed the memory that the options allow. Each takes `each_bytes` in the types of its model.
+pub(super) fn operations(
+    text: &str,
+    format: Format,
+    each_bytes: usize,
+    options: &ReadOptions,
+) -> Result<usize, Misplaced> {
     if text.len() < SMALL_BYTES {
         return Ok(0);
     }
     let invocations = || text.matches("invoke").count();
     let count = match format {
-        Format::Jsonl => Some(text.matches("\"t0\"").count()).filter(|count| 0 < *count).unwrap_or_else(invocations),
+        Format::Jsonl => Some(text.matches("\"t0\"").count())
+            .filter(|count| 0 < *count)
+            .unwrap_or_else(invocations),
         Format::Edn | Format::JepsenLog => invocations(),
     };
     let each = each_bytes + BESIDE_BYTES;

@@ -1,4 +1,5 @@
-//! From bytes to text: UTF-8, or UTF-16 as Windows tools write it, each with or without a byte-order mark.
+//! From bytes to text: UTF-8, or UTF-16 as Windows tools write it, each with or without a
+//! byte-order mark.
 //!
 //! The colours of a log that was copied from a terminal are removed.
 
@@ -28,7 +29,9 @@ fn without_colours(text: &str) -> String {
     let mut parts = text.split(ESCAPE);
     let mut plain = parts.next().unwrap_or_default().to_owned();
     for part in parts {
-        let parameters = part.strip_prefix(['[', '(']).map(|rest| rest.trim_start_matches(|c| ('0'..='?').contains(&c)));
+        let parameters = part
+            .strip_prefix(['[', '('])
+            .map(|rest| rest.trim_start_matches(|c| ('0'..='?').contains(&c)));
         match parameters.and_then(|rest| rest.strip_prefix(|c: char| c.is_ascii_alphabetic())) {
             Some(rest) => plain.push_str(rest),
             None => plain.extend([ESCAPE].into_iter().chain(part.chars())),
@@ -39,7 +42,9 @@ fn without_colours(text: &str) -> String {
 
 fn characters(bytes: &[u8]) -> Result<Cow<'_, str>, Misplaced> {
     match bytes {
-        [0xef, 0xbb, 0xbf, ..] => utf8(bytes).map(|text| Cow::Borrowed(text.trim_start_matches('\u{feff}'))),
+        [0xef, 0xbb, 0xbf, ..] => {
+            utf8(bytes).map(|text| Cow::Borrowed(text.trim_start_matches('\u{feff}')))
+        }
         [0xff, 0xfe, text @ ..] => utf16(text, u16::from_le_bytes).map(Cow::Owned),
         [0xfe, 0xff, text @ ..] => utf16(text, u16::from_be_bytes).map(Cow::Owned),
         // Every history begins with an ASCII character. In UTF-16 its other byte is zero.
@@ -54,7 +59,8 @@ fn utf8(bytes: &[u8]) -> Result<&str, Misplaced> {
         let offset = error.valid_up_to();
         let byte = bytes.get(offset).copied().unwrap_or_default();
         let valid = String::from_utf8_lossy(&bytes[..offset]);
-        Wrong::new(format!("byte 0x{byte:02x} at byte offset {offset}"), "text in UTF-8").at(end(&valid))
+        Wrong::new(format!("byte 0x{byte:02x} at byte offset {offset}"), "text in UTF-8")
+            .at(end(&valid))
     })
 }
 
@@ -73,8 +79,11 @@ fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, Misplaced> {
     if rest.is_empty() {
         return Ok(text);
     }
-    Err(Wrong::new("an odd number of bytes", "text in UTF-16, which has two for each character: is the file cut off?")
-        .at(end(&text)))
+    Err(Wrong::new(
+        "an odd number of bytes",
+        "text in UTF-16, which has two for each character: is the file cut off?",
+    )
+    .at(end(&text)))
 }
 
 /// Returns the place after the end of a text.

@@ -1,8 +1,9 @@
 //! Runs of a model that is chosen by name at run time.
 //!
-//! The code that depends on a model is compiled in this crate, once for each. A program that judges and shows files needs
-//! none of the models' types.
-//! Not here: the models by name ([`with_model`](super::with_model)), reading ([`read_all`](super::read_all)).
+//! The code that depends on a model is compiled in this crate, once for each. A program that judges
+//! and shows files needs none of the models' types.
+//! Not here: the models by name ([`with_model`](super::with_model)), reading
+//! ([`read_all`](super::read_all)).
 
 use super::any_model::{SpelledHistory, with_any_model};
 use super::operations::Beside;
@@ -13,7 +14,8 @@ use crate::linearizability::{self, Explanation, Illegal, Limits, OfKey, Progress
 use bytes::Bytes;
 use std::cell::OnceCell;
 
-/// One run of a file. Operations are named by their positions in the history, keys by their ranks in ascending order.
+/// One run of a file. Operations are named by their positions in the history, keys by their ranks
+/// in ascending order.
 pub trait UntypedRun {
     /// The format of the file.
     fn format(&self) -> Format;
@@ -50,10 +52,13 @@ pub trait UntypedRun {
     /// See [`linearizability::check_watched`].
     fn check(&self, limits: Limits<'_>, watch: &mut dyn FnMut(Progress)) -> Verdict<usize>;
 
-    /// See [`linearizability::explain`]. The explanation is also returned as text, with the lines of the operations.
-    fn explain(&self, illegal: &Illegal<usize>, limits: Limits<'_>) -> (Explanation<usize>, String);
+    /// See [`linearizability::explain`]. The explanation is also returned as text, with the lines
+    /// of the operations.
+    fn explain(&self, illegal: &Illegal<usize>, limits: Limits<'_>)
+    -> (Explanation<usize>, String);
 
-    /// Looks for an initial state with which this illegal history is legal. It tries the states that the answers suggest.
+    /// Looks for an initial state with which this illegal history is legal. It tries the states
+    /// that the answers suggest.
     fn other_start(&self, _illegal: &Illegal<usize>, _limits: Limits<'_>) -> Option<OtherStart> {
         None
     }
@@ -70,7 +75,8 @@ pub enum ReadError {
     Format(#[from] FormatError),
 }
 
-/// Reads a history of the model with this name, and passes its runs to `take`. There is at least one.
+/// Reads a history of the model with this name, and passes its runs to `take`. There is at least
+/// one.
 ///
 /// # Errors
 ///
@@ -182,18 +188,26 @@ impl UntypedRun for FileRun<'_> {
     }
 
     fn check(&self, limits: Limits<'_>, watch: &mut dyn FnMut(Progress)) -> Verdict<usize> {
-        linearizability::check_keys(&*self.history, &self.keys, &|rank| rank, None, limits, watch).expect("it never declines")
+        linearizability::check_keys(&*self.history, &self.keys, &|rank| rank, None, limits, watch)
+            .expect("it never declines")
     }
 
-    fn explain(&self, illegal: &Illegal<usize>, limits: Limits<'_>) -> (Explanation<usize>, String) {
+    fn explain(
+        &self,
+        illegal: &Illegal<usize>,
+        limits: Limits<'_>,
+    ) -> (Explanation<usize>, String) {
         let of_key = self.keys.get(illegal.key).expect("the evidence is about this run");
-        let explanation = linearizability::explain_key(&*self.history, &of_key.places, illegal.operation, limits);
+        let explanation =
+            linearizability::explain_key(&*self.history, &of_key.places, illegal.operation, limits);
         let text = explanation.told(&*self.history, &self.describe_key(of_key), self.lines());
         (explanation.with_key(illegal.key), text)
     }
 
     fn other_start(&self, illegal: &Illegal<usize>, limits: Limits<'_>) -> Option<OtherStart> {
-        let of_key = |key: usize| self.keys[key].places.iter().map(|place| self.history.spell(*place as usize)).collect();
+        let of_key = |key: usize| {
+            self.keys[key].places.iter().map(|place| self.history.spell(*place as usize)).collect()
+        };
         other_start::find(self.name, (self.keys.len(), illegal.key), &of_key, limits)
     }
 }

@@ -57,9 +57,11 @@ impl Value {
         }
     }
 
-    /// The bytes by which values of any kind are compared; `None` for null, which says that there is no value.
+    /// The bytes by which values of any kind are compared; `None` for null, which says that there
+    /// is no value.
     ///
-    /// Strings and whole numbers have their [`Self::bytes`]. Other values have their text in EDN, with the entries of maps sorted.
+    /// Strings and whole numbers have their [`Self::bytes`]. Other values have their text in EDN,
+    /// with the entries of maps sorted.
     pub(super) fn identity(&self) -> Option<Bytes> {
         self.bytes().or_else(|| (*self != Self::Null).then(|| self.canonical().into()))
     }
@@ -74,10 +76,17 @@ impl Value {
             Self::Null => "nil".to_owned(),
             Self::Bool(_) | Self::Int(_) | Self::Keyword(_) => self.describe(),
             Self::Text(bytes) => format!("\"{}\"", bytes.escape_ascii()),
-            Self::Other(text) => Decimal::parse(text).map_or_else(|| text.clone(), |number| number.text()),
-            Self::List(values) => format!("[{}]", values.iter().map(Self::canonical).collect::<Vec<_>>().join(" ")),
+            Self::Other(text) => {
+                Decimal::parse(text).map_or_else(|| text.clone(), |number| number.text())
+            }
+            Self::List(values) => {
+                format!("[{}]", values.iter().map(Self::canonical).collect::<Vec<_>>().join(" "))
+            }
             Self::Map(pairs) => {
-                let mut pairs: Vec<_> = pairs.iter().map(|(key, value)| key.canonical() + " " + &value.canonical()).collect();
+                let mut pairs: Vec<_> = pairs
+                    .iter()
+                    .map(|(key, value)| key.canonical() + " " + &value.canonical())
+                    .collect();
                 sort::by(&mut pairs, Ord::cmp);
                 format!("{{{}}}", pairs.join(", "))
             }
@@ -86,20 +95,28 @@ impl Value {
 
     /// Returns the elements of a set in one order, whichever order the file has.
     pub(super) fn set(mut elements: Vec<Self>) -> Self {
-        let number = |element: &Self| if let Self::Int(number) = element { Some(*number) } else { None };
+        let number =
+            |element: &Self| if let Self::Int(number) = element { Some(*number) } else { None };
         if let Some(mut numbers) = elements.iter().map(number).collect::<Option<Vec<_>>>() {
             numbers.sort_unstable();
-            elements.iter_mut().zip(numbers).for_each(|(element, number)| *element = Self::Int(number));
+            elements
+                .iter_mut()
+                .zip(numbers)
+                .for_each(|(element, number)| *element = Self::Int(number));
         } else {
             let texts: Vec<_> = elements.iter().map(Self::canonical).collect();
-            Swaps::by(texts.len(), &|one, other| texts[one].cmp(&texts[other])).apply(&mut elements);
+            Swaps::by(texts.len(), &|one, other| texts[one].cmp(&texts[other]))
+                .apply(&mut elements);
         }
         Self::List(elements)
     }
 
     /// Reads a number, or another word without quotes.
     pub(super) fn word(word: &str) -> Self {
-        word.strip_suffix('N').unwrap_or(word).parse().map_or_else(|_| Self::Other(word.to_owned()), Self::Int)
+        word.strip_suffix('N')
+            .unwrap_or(word)
+            .parse()
+            .map_or_else(|_| Self::Other(word.to_owned()), Self::Int)
     }
 
     /// Describes the value for people, in at most a line.
@@ -108,7 +125,9 @@ impl Value {
             Self::Null => "no value".to_owned(),
             Self::Bool(flag) => flag.to_string(),
             Self::Int(number) => number.to_string(),
-            Self::Text(bytes) if bytes.len() > 40 => format!("\"{}...\"", bytes[..37].escape_ascii()),
+            Self::Text(bytes) if bytes.len() > 40 => {
+                format!("\"{}...\"", bytes[..37].escape_ascii())
+            }
             Self::Text(bytes) => format!("\"{}\"", bytes.escape_ascii()),
             Self::Keyword(name) => format!(":{name}"),
             Self::List(values) => format!("a list of {}", values.len()),
@@ -190,16 +209,25 @@ impl Value {
 
     fn nested(text: &str, depth: usize) -> serde_json::Result<Self> {
         if DEPTH_MAX < depth {
-            return Err(serde_json::Error::custom(format!("values nested more than {DEPTH_MAX} levels deep")));
+            return Err(serde_json::Error::custom(format!(
+                "values nested more than {DEPTH_MAX} levels deep"
+            )));
         }
         let inner = |json: &RawValue| Self::nested(json.get(), depth + 1);
         Ok(match text.as_bytes() {
             b"null" => Self::Null,
             b"true" => Self::Bool(true),
             b"false" => Self::Bool(false),
-            [b'"', plain @ .., b'"'] if !plain.contains(&b'\\') => Self::Text(Bytes::copy_from_slice(plain)),
+            [b'"', plain @ .., b'"'] if !plain.contains(&b'\\') => {
+                Self::Text(Bytes::copy_from_slice(plain))
+            }
             [b'"', ..] => Self::Text(serde_json::from_str::<String>(text)?.into()),
-            [b'[', ..] => Self::List(serde_json::from_str::<Vec<_>>(text)?.into_iter().map(inner).collect::<Result<_, _>>()?),
+            [b'[', ..] => Self::List(
+                serde_json::from_str::<Vec<_>>(text)?
+                    .into_iter()
+                    .map(inner)
+                    .collect::<Result<_, _>>()?,
+            ),
             [b'{', ..] => {
                 let pairs = serde_json::from_str::<BTreeMap<String, _>>(text)?.into_iter();
                 let pairs = pairs.map(|(name, json)| Ok((Self::Text(name.into()), inner(json)?)));
@@ -223,15 +251,21 @@ impl Value {
     /// Decodes the bytes of `{"hex":"00ff"}`.
     fn from_hex(digits: &str) -> Option<Self> {
         let digits = digits.as_bytes();
-        let nibble = |digit: u8| char::from(digit).to_digit(16).and_then(|nibble| u8::try_from(nibble).ok());
+        let nibble =
+            |digit: u8| char::from(digit).to_digit(16).and_then(|nibble| u8::try_from(nibble).ok());
         let byte = |pair: &[u8]| Some(nibble(*pair.first()?)? << 4 | nibble(*pair.get(1)?)?);
-        digits.chunks(2).map(byte).collect::<Option<Vec<u8>>>().map(|bytes| Self::Text(bytes.into()))
+        digits
+            .chunks(2)
+            .map(byte)
+            .collect::<Option<Vec<u8>>>()
+            .map(|bytes| Self::Text(bytes.into()))
     }
 }
 
 /// From JSON.
 impl<'de> Deserialize<'de> for Value {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        Self::parse_json(&serde_json::Value::deserialize(deserializer)?.to_string()).map_err(D::Error::custom)
+        Self::parse_json(&serde_json::Value::deserialize(deserializer)?.to_string())
+            .map_err(D::Error::custom)
     }
 }

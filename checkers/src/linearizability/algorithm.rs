@@ -13,11 +13,12 @@ use super::{decrease, depth, search, unique};
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[doc(hidden)]
 pub enum Algorithm {
-    /// Blocks and zones, in polynomial time. It requires that each written value is unique. It may decline even then, if
-    /// a compare-and-set failed.
+    /// Blocks and zones, in polynomial time. It requires that each written value is unique. It may
+    /// decline even then, if a compare-and-set failed.
     UniqueValues,
-    /// Takes out the values of queues, or the elements of sets, one by one, in polynomial time. It requires that nothing
-    /// is put in twice. The module `decrease` lists the other histories that it declines.
+    /// Takes out the values of queues, or the elements of sets, one by one, in polynomial time. It
+    /// requires that nothing is put in twice. The module `decrease` lists the other histories that
+    /// it declines.
     DecreaseAndConquer,
     /// Keeps all configurations that the events allow, from event to event.
     ConfigurationSets,
@@ -30,7 +31,8 @@ pub enum Algorithm {
 pub(super) enum SearchResult {
     /// An order, as positions of operations.
     Order(Vec<u32>),
-    /// There is no order. The events up to the return of this operation are the shortest prefix without one.
+    /// There is no order. The events up to the return of this operation are the shortest prefix
+    /// without one.
     Dead(u32),
     /// A limit was hit.
     Limit(Limit),
@@ -47,11 +49,17 @@ pub(super) fn judge(object: &dyn Object, limits: Limits<'_>) -> SearchResult {
 }
 
 /// Runs one algorithm; `None` if it declines.
-pub(super) fn judge_by(algorithm: Algorithm, object: &dyn Object, limits: Limits<'_>) -> Option<SearchResult> {
+pub(super) fn judge_by(
+    algorithm: Algorithm,
+    object: &dyn Object,
+    limits: Limits<'_>,
+) -> Option<SearchResult> {
     let judge = match algorithm {
         Algorithm::UniqueValues => unique::judge,
         Algorithm::DecreaseAndConquer => decrease::judge,
-        Algorithm::ConfigurationSets | Algorithm::DepthFirst => return search(object, limits, Some(algorithm)),
+        Algorithm::ConfigurationSets | Algorithm::DepthFirst => {
+            return search(object, limits, Some(algorithm));
+        }
     };
     if let Err(limit) = Meter::new(limits).look(0) {
         return Some(SearchResult::Limit(limit));
@@ -59,8 +67,13 @@ pub(super) fn judge_by(algorithm: Algorithm, object: &dyn Object, limits: Limits
     Some(proven(object, judge(object)?.map_err(Stop::Dead)))
 }
 
-/// Chooses the width of the sets by the number of pending operations. Most histories fit into one word.
-fn search(object: &dyn Object, limits: Limits<'_>, only: Option<Algorithm>) -> Option<SearchResult> {
+/// Chooses the width of the sets by the number of pending operations. Most histories fit into one
+/// word.
+fn search(
+    object: &dyn Object,
+    limits: Limits<'_>,
+    only: Option<Algorithm>,
+) -> Option<SearchResult> {
     let pending = object.partition().pending_max();
     let found = match pending {
         0..=64 => compete::<1>(object, limits, only),
@@ -80,9 +93,13 @@ const LONGER: u64 = 4;
 
 /// Runs both searches in turns that grow, until one of them finishes.
 ///
-/// Configuration sets are better if there is no order. Depth first finds an order early if there are many. With turns,
-/// the cost is at most a few times that of the better search.
-fn compete<const W: usize>(object: &dyn Object, limits: Limits<'_>, only: Option<Algorithm>) -> Result<Vec<u32>, Stop> {
+/// Configuration sets are better if there is no order. Depth first finds an order early if there
+/// are many. With turns, the cost is at most a few times that of the better search.
+fn compete<const W: usize>(
+    object: &dyn Object,
+    limits: Limits<'_>,
+    only: Option<Algorithm>,
+) -> Result<Vec<u32>, Stop> {
     let (partition, numbers) = (object.partition(), object.numbers());
     let mut meter = Meter::new(limits);
     if only == Some(Algorithm::DepthFirst) {

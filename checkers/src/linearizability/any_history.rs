@@ -1,7 +1,7 @@
 //! A history with its model, without the types of that model.
 //!
-//! [`HistoryOf`] is compiled once for each model, so it holds only the code that needs those types. Checks, explanations
-//! and files use [`AnyHistory`], and are compiled only once.
+//! [`HistoryOf`] is compiled once for each model, so it holds only the code that needs those types.
+//! Checks, explanations and files use [`AnyHistory`], and are compiled only once.
 //! Read next: `keys`, `object`.
 
 use super::keys::{Grouping, OfKey};
@@ -26,7 +26,8 @@ pub(crate) trait AnyHistory {
     /// Returns the object with these operations. They must have the same key.
     fn object(&self, places: &[u32]) -> Box<dyn Object + '_>;
 
-    /// Returns whether an operation can have its answer if only `source` took effect before, or nothing did.
+    /// Returns whether an operation can have its answer if only `source` took effect before, or
+    /// nothing did.
     fn is_possible_after(&self, source: Option<usize>, place: usize) -> bool;
 }
 
@@ -59,7 +60,10 @@ impl<M: Model> AnyHistory for HistoryOf<'_, M> {
     fn by_key(&self) -> Vec<OfKey> {
         let mut grouping = Grouping::new();
         for operation in self.operations {
-            grouping.add(self.model.partition_key(&operation.input), matches!(operation.outcome, Outcome::Fail));
+            grouping.add(
+                self.model.partition_key(&operation.input),
+                matches!(operation.outcome, Outcome::Fail),
+            );
         }
         grouping.sorted()
     }
@@ -72,7 +76,10 @@ impl<M: Model> AnyHistory for HistoryOf<'_, M> {
         let operation = &self.operations[place];
         let mut state = self.model.init_of(&self.model.partition_key(&operation.input));
         if let Some(source) = source {
-            let Some(after) = self.model.advance(state, &self.operations[source].input, None) else { return false };
+            let Some(after) = self.model.advance(state, &self.operations[source].input, None)
+            else {
+                return false;
+            };
             state = after;
         }
         self.model.advance(state, &operation.input, operation.outcome.output()).is_some()

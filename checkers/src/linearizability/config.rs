@@ -8,15 +8,16 @@ use super::states::StateId;
 use crate::intern::mix;
 use crate::mutants::mutant;
 
-/// The number of configurations in one state that a dominance test compares. Beyond it only equal ones are recognised,
-/// because a quadratic comparison of thousands would cost more than it saves.
+/// The number of configurations in one state that a dominance test compares. Beyond it only equal
+/// ones are recognised, because a quadratic comparison of thousands would cost more than it saves.
 const DOMINANCE_REACH: usize = 64;
 
 /// A state that the object may be in, with the operations that may or must still take effect.
 ///
-/// An invoked operation is in exactly one of three places: it took effect (in no set), it must still take effect before
-/// it returns (`todo`), or it may (`free`). Operations of unknown outcome are free. So are operations that could already
-/// have taken effect unseen. One configuration represents both cases: they did, or they still will.
+/// An invoked operation is in exactly one of three places: it took effect (in no set), it must
+/// still take effect before it returns (`todo`), or it may (`free`). Operations of unknown outcome
+/// are free. So are operations that could already have taken effect unseen. One configuration
+/// represents both cases: they did, or they still will.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Config<const W: usize> {
     pub state: StateId,
@@ -29,8 +30,8 @@ pub(super) struct Config<const W: usize> {
 impl<const W: usize> Config<W> {
     /// Returns whether `self` can do everything that `other` can still do in the same state.
     ///
-    /// A free operation can stand for one that took effect, and for one that must. Interchangeable operations (`inert`,
-    /// all without a deadline) are only counted.
+    /// A free operation can stand for one that took effect, and for one that must. Interchangeable
+    /// operations (`inert`, all without a deadline) are only counted.
     fn dominates(&self, other: &Self, inert: &Bits<W>) -> bool {
         if !self.todo.is_subset(&other.todo) && !mutant!(DominanceForgetsWhatMust) {
             return false;
@@ -40,7 +41,8 @@ impl<const W: usize> Config<W> {
         if inert.is_empty() {
             return theirs.is_subset(&mine) || mutant!(DominanceForgetsWhatMay);
         }
-        let [many, few] = if mutant!(FewerInertDominate) { [&theirs, &mine] } else { [&mine, &theirs] };
+        let [many, few] =
+            if mutant!(FewerInertDominate) { [&theirs, &mine] } else { [&mine, &theirs] };
         theirs.without(inert).is_subset(&mine) && few.and(inert).count() <= many.and(inert).count()
     }
 
@@ -72,7 +74,8 @@ struct Cell {
     member: u32,
 }
 
-/// A set of configurations, without those that another member dominates. It is emptied at every return, so it keeps its memory.
+/// A set of configurations, without those that another member dominates. It is emptied at every
+/// return, so it keeps its memory.
 #[derive(Debug, Clone)]
 pub(super) struct Table<const W: usize> {
     members: Vec<Member<W>>,
@@ -201,7 +204,9 @@ impl<const W: usize> Table<W> {
     /// Returns the cell of a state, or the empty cell where it belongs.
     fn cell(&self, state: StateId) -> usize {
         let mut at = self.start(mix(state.into()));
-        while self.states[at].round == self.round && self.members[self.states[at].member as usize].config.state != state {
+        while self.states[at].round == self.round
+            && self.members[self.states[at].member as usize].config.state != state
+        {
             at = (at + 1) & (self.states.len() - 1);
         }
         at
@@ -226,7 +231,8 @@ impl<const W: usize> Table<W> {
 
     /// Memory in bytes.
     pub(super) fn bytes(&self) -> usize {
-        self.members.capacity() * size_of::<Member<W>>() + (self.states.len() + self.equals.len()) * size_of::<Cell>()
+        self.members.capacity() * size_of::<Member<W>>()
+            + (self.states.len() + self.equals.len()) * size_of::<Cell>()
     }
 }
 

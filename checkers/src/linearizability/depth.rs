@@ -1,11 +1,12 @@
 //! Depth-first search with memory: it follows one order as far as possible, then the next one.
 //!
-//! Wing and Gong's search with Lowe's memory of tried configurations. It finds an order early if there are many, while
-//! configuration sets carry all of them along. A memory entry is small: all operations that returned before the next
-//! return took effect, and the others that did are a subset of the pending ones. So no set of all operations is stored.
+//! Wing and Gong's search with Lowe's memory of tried configurations. It finds an order early if
+//! there are many, while configuration sets carry all of them along. A memory entry is small: all
+//! operations that returned before the next return took effect, and the others that did are a
+//! subset of the pending ones. So no set of all operations is stored.
 //!
-//! It uses two of the rules of `pending`: a read that fits takes effect at once, and of interchangeable operations the
-//! one that returns first is taken first.
+//! It uses two of the rules of `pending`: a read that fits takes effect at once, and of
+//! interchangeable operations the one that returns first is taken first.
 //! Not here: configuration sets (`search`).
 
 use super::bits::Bits;
@@ -17,7 +18,8 @@ use super::steps::Cut;
 use crate::intern::{Index, mix};
 use crate::mutants::mutant;
 
-/// The progress of an order: the next event that it cannot pass, the state, and the pending operations that took effect.
+/// The progress of an order: the next event that it cannot pass, the state, and the pending
+/// operations that took effect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Branch<const W: usize> {
     at: u32,
@@ -47,7 +49,8 @@ struct Choice<const W: usize> {
     place: Branch<W>,
     /// The length of the order at this place.
     length: usize,
-    /// The slots that are still to be tried, and whether the operation that returns next is one of them.
+    /// The slots that are still to be tried, and whether the operation that returns next is one of
+    /// them.
     rest: Bits<W>,
     is_target_left: bool,
 }
@@ -73,7 +76,8 @@ pub(super) struct Depth<'p, const W: usize> {
 }
 
 impl<'p, const W: usize> Depth<'p, W> {
-    /// Searches the part after a moment at which nothing was pending, without knowledge of the rest of the history.
+    /// Searches the part after a moment at which nothing was pending, without knowledge of the rest
+    /// of the history.
     pub(super) fn new(partition: &'p Partition, numbers: &'p [u32], from: &Cut<'p>) -> Self {
         let (slots, width) = slots(partition);
         assert!(width <= W * 64, "the sets are wide enough for what is pending");
@@ -128,11 +132,20 @@ impl<'p, const W: usize> Depth<'p, W> {
 
     fn bytes(&self) -> usize {
         let choices = self.choices.capacity() * size_of::<Choice<W>>();
-        choices + self.tried.capacity() * size_of::<Branch<W>>() + self.index.bytes() + self.states.bytes() + self.machine.bytes()
+        choices
+            + self.tried.capacity() * size_of::<Branch<W>>()
+            + self.index.bytes()
+            + self.states.bytes()
+            + self.machine.bytes()
     }
 
     fn step(&mut self, from: StateId, operation: u32) -> Option<StateId> {
-        self.states.step(&mut *self.machine, from, (self.numbers[operation as usize], operation), u64::MAX)
+        self.states.step(
+            &mut *self.machine,
+            from,
+            (self.numbers[operation as usize], operation),
+            u64::MAX,
+        )
     }
 
     /// Continues from a place until there is a choice; `true` if that is the end of the history.
@@ -187,7 +200,10 @@ impl<'p, const W: usize> Depth<'p, W> {
         let mut found = false;
         for slot in 0..self.occupants.len() {
             let operation = self.occupants[slot];
-            if operation == NEVER || place.done.has(slot) || !self.partition.ops[operation as usize].read_only {
+            if operation == NEVER
+                || place.done.has(slot)
+                || !self.partition.ops[operation as usize].read_only
+            {
                 continue;
             }
             if self.step(place.state, operation) == Some(place.state) {
@@ -199,17 +215,21 @@ impl<'p, const W: usize> Depth<'p, W> {
         found
     }
 
-    /// Returns the pending operations. Of interchangeable ones it returns only the one that returns first.
+    /// Returns the pending operations. Of interchangeable ones it returns only the one that returns
+    /// first.
     fn candidates(&self, place: &Branch<W>) -> Bits<W> {
         let mut candidates = Bits::EMPTY;
         let pending = |slot: &usize| self.occupants[*slot] != NEVER && !place.done.has(*slot);
         for slot in (0..self.occupants.len()).filter(pending) {
             let operation = self.occupants[slot];
-            let returned = |operation: u32| (self.partition.ops[operation as usize].returned, operation);
+            let returned =
+                |operation: u32| (self.partition.ops[operation as usize].returned, operation);
             let is_ahead = |other: usize| {
                 let other = self.occupants[other];
-                let [first, last] = if mutant!(LastReturnFirst) { [operation, other] } else { [other, operation] };
-                self.numbers[other as usize] == self.numbers[operation as usize] && returned(first) < returned(last)
+                let [first, last] =
+                    if mutant!(LastReturnFirst) { [operation, other] } else { [other, operation] };
+                self.numbers[other as usize] == self.numbers[operation as usize]
+                    && returned(first) < returned(last)
             };
             if !(0..self.occupants.len()).filter(pending).any(is_ahead) {
                 candidates.set(slot);
@@ -225,7 +245,11 @@ impl<'p, const W: usize> Depth<'p, W> {
             unreachable!("only a return stops an order")
         };
         let target = self.slots[target as usize] as usize;
-        let slot = if std::mem::take(&mut choice.is_target_left) { target } else { choice.rest.first()? };
+        let slot = if std::mem::take(&mut choice.is_target_left) {
+            target
+        } else {
+            choice.rest.first()?
+        };
         choice.rest.clear(slot);
         Some((slot, choice.place))
     }
@@ -233,7 +257,8 @@ impl<'p, const W: usize> Depth<'p, W> {
     /// Leaves a place at which everything was tried.
     fn retreat(&mut self) {
         let left = self.choices.pop().expect("there is a choice to leave");
-        let (at, length) = self.choices.last().map_or((self.start, 0), |choice| (choice.place.at, choice.length));
+        let (at, length) =
+            self.choices.last().map_or((self.start, 0), |choice| (choice.place.at, choice.length));
         self.go_back(left.place.at, at);
         self.order.truncate(if mutant!(DeadEndsStay) { left.length } else { length });
     }

@@ -60,7 +60,11 @@ impl<S: Clone + Eq + Hash> Interned<S> {
         (now, fades): (u64, &mut Fades),
     ) -> Option<StateId> {
         let state = rules.model.step(self.get(from), call.input, call.output)?;
-        Some(if state == *self.get(from) { from } else { self.number_at(rules, state, (now, fades)) })
+        Some(if state == *self.get(from) {
+            from
+        } else {
+            self.number_at(rules, state, (now, fades))
+        })
     }
 
     /// Returns the number of a state, or of the state into which it has faded.
@@ -77,7 +81,9 @@ impl<S: Clone + Eq + Hash> Interned<S> {
             return id;
         }
         match rules.horizon.and_then(|horizon| rules.model.fades(horizon, &state)) {
-            Some((until, into)) if until < now => self.number(rules.model, into, (u64::MAX, 0), fades),
+            Some((until, into)) if until < now => {
+                self.number(rules.model, into, (u64::MAX, 0), fades)
+            }
             Some((until, into)) => {
                 let into = self.number(rules.model, into, (u64::MAX, 0), fades);
                 self.add(rules.model, (state, hash), (until, into), fades)
@@ -90,7 +96,13 @@ impl<S: Clone + Eq + Hash> Interned<S> {
         self.index.find(hash, |id| self.states[id as usize] == *state)
     }
 
-    fn number<M: Model<State = S>>(&mut self, model: &M, state: S, into: (u64, StateId), fades: &mut Fades) -> StateId {
+    fn number<M: Model<State = S>>(
+        &mut self,
+        model: &M,
+        state: S,
+        into: (u64, StateId),
+        fades: &mut Fades,
+    ) -> StateId {
         let hash = hash_of(&state);
         if let Some(id) = self.find(hash, &state) {
             return id;
@@ -116,10 +128,19 @@ impl<S: Clone + Eq + Hash> Interned<S> {
     }
 
     /// Drops all states but these. They get new numbers in the order of `kept`.
-    pub(super) fn keep<'a, M: Model<State = S>>(&mut self, model: &M, kept: impl Iterator<Item = &'a mut StateId>) {
+    pub(super) fn keep<'a, M: Model<State = S>>(
+        &mut self,
+        model: &M,
+        kept: impl Iterator<Item = &'a mut StateId>,
+    ) {
         let old = std::mem::replace(self, Self::new());
         for id in kept {
-            let new = self.number(model, old.states[*id as usize].clone(), (u64::MAX, 0), &mut Fades::new());
+            let new = self.number(
+                model,
+                old.states[*id as usize].clone(),
+                (u64::MAX, 0),
+                &mut Fades::new(),
+            );
             *id = if mutant!(KeptStatesAreMixedUp) { 0 } else { new };
         }
     }

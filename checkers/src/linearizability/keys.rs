@@ -28,12 +28,13 @@ impl<K: Clone + Eq + Hash> Keys<K> {
         let Self { keys, index } = self;
         let is_one = mutant!(KeysAreOne);
         let hash = if is_one { 0 } else { hash_of(&*key) };
-        let number = index.find(hash, |known| is_one || keys[known as usize] == *key).unwrap_or_else(|| {
-            let new = position(keys.len());
-            index.insert(hash, new, &|known| hash_of(&keys[known as usize]));
-            keys.push(key.into_owned());
-            new
-        });
+        let number =
+            index.find(hash, |known| is_one || keys[known as usize] == *key).unwrap_or_else(|| {
+                let new = position(keys.len());
+                index.insert(hash, new, &|known| hash_of(&keys[known as usize]));
+                keys.push(key.into_owned());
+                new
+            });
         number as usize
     }
 

@@ -6,8 +6,8 @@
 use std::fmt;
 use std::time::Duration;
 
-/// The maximum number of operations on one key that may be pending at the same time. Those of unknown outcome stay
-/// pending for ever.
+/// The maximum number of operations on one key that may be pending at the same time. Those of
+/// unknown outcome stay pending for ever.
 pub const PENDING_MAX: usize = 2048;
 
 /// The limits of a check.
@@ -23,24 +23,27 @@ pub const PENDING_MAX: usize = 2048;
 /// # #[expect(clippy::disallowed_types, clippy::disallowed_methods)]
 /// let start = std::time::Instant::now();
 /// let clock = || start.elapsed();
-/// let limits = Limits { time: Some(Time { limit: Duration::from_secs(10), clock: &clock }), ..Limits::default() };
+/// let limits = Limits {
+///     time: Some(Time { limit: Duration::from_secs(10), clock: &clock }), ..Limits::default()
+/// };
 /// # let _ = limits;
 /// ```
 #[derive(Debug, Clone, Copy)]
 pub struct Limits<'a> {
-    /// The maximum number of configurations (a state with its pending operations) that may be explored per key. An
-    /// ordinary history needs a few per operation, or none.
+    /// The maximum number of configurations (a state with its pending operations) that may be
+    /// explored per key. An ordinary history needs a few per operation, or none.
     pub configurations: u64,
-    /// The maximum memory in bytes for the search of one key, beside the history itself. It is counted, not measured: the
-    /// sizes of tables, states and steps are added up at least every thousand configurations.
+    /// The maximum memory in bytes for the search of one key, beside the history itself. It is
+    /// counted, not measured: the sizes of tables, states and steps are added up at least every
+    /// thousand configurations.
     pub memory_bytes: u64,
     /// The limit on time; `None` if there is none.
     pub time: Option<Time<'a>>,
 }
 
 impl Default for Limits<'_> {
-    /// A million configurations and a gibibyte per key. That takes seconds at most, and is far more than a client's
-    /// history needs.
+    /// A million configurations and a gibibyte per key. That takes seconds at most, and is far more
+    /// than a client's history needs.
     fn default() -> Self {
         Self { configurations: 1_000_000, memory_bytes: 1 << 30, time: None }
     }
@@ -51,8 +54,8 @@ impl Default for Limits<'_> {
 pub struct Time<'a> {
     /// The check gives up soon after the clock has shown this.
     pub limit: Duration,
-    /// Returns the time since the check began, or since any other moment from which the limit counts. It is read at least
-    /// every thousand configurations, and at every key.
+    /// Returns the time since the check began, or since any other moment from which the limit
+    /// counts. It is read at least every thousand configurations, and at every key.
     pub clock: &'a dyn Fn() -> Duration,
 }
 
@@ -81,7 +84,10 @@ impl fmt::Display for Limit {
             Self::Configurations(limit) => write!(formatter, "{limit} configurations explored"),
             Self::Memory(limit) => write!(formatter, "{limit} bytes of memory used"),
             Self::Time(limit) => write!(formatter, "{limit:?} passed"),
-            Self::Pending(pending) => write!(formatter, "{pending} operations pending at once, at most {PENDING_MAX} are judged"),
+            Self::Pending(pending) => write!(
+                formatter,
+                "{pending} operations pending at once, at most {PENDING_MAX} are judged"
+            ),
         }
     }
 }
@@ -96,7 +102,8 @@ pub(super) struct Meter<'a> {
     spent: u64,
     /// The weight of the configurations since memory and time were checked.
     unchecked: u64,
-    /// The number of configurations after which the search pauses, so that another search gets its turn.
+    /// The number of configurations after which the search pauses, so that another search gets its
+    /// turn.
     pub pause_at: u64,
 }
 
@@ -119,8 +126,13 @@ impl<'a> Meter<'a> {
         self.spent
     }
 
-    /// Counts one more configuration. Its `weight` is 1 among few pending operations. `bytes` returns the memory that is in use.
-    pub(super) fn spend(&mut self, weight: usize, bytes: impl FnOnce() -> usize) -> Result<(), Halt> {
+    /// Counts one more configuration. Its `weight` is 1 among few pending operations. `bytes`
+    /// returns the memory that is in use.
+    pub(super) fn spend(
+        &mut self,
+        weight: usize,
+        bytes: impl FnOnce() -> usize,
+    ) -> Result<(), Halt> {
         if self.limits.configurations <= self.spent {
             return Err(Halt::Limit(Limit::Configurations(self.limits.configurations)));
         }

@@ -1,9 +1,10 @@
 //! Linearizability: decides whether one order of the operations explains all answers.
 //!
-//! Every operation must seem to take effect at once, at some time between its invocation and its return (Herlihy and
-//! Wing). Operations of unknown outcome may take effect at any time after their invocation, or never. Objects do not
-//! influence each other, so each key is judged alone (the property is local). The verdict is exact: [`Verdict::Unknown`]
-//! is returned only if a limit was hit, and [`Verdict::Ok`] only with an order that was replayed.
+//! Every operation must seem to take effect at once, at some time between its invocation and its
+//! return (Herlihy and Wing). Operations of unknown outcome may take effect at any time after their
+//! invocation, or never. Objects do not influence each other, so each key is judged alone (the
+//! property is local). The verdict is exact: [`Verdict::Unknown`] is returned only if a limit was
+//! hit, and [`Verdict::Ok`] only with an order that was replayed.
 //!
 //! Not here: histories (`history`), the meaning of operations (`model`).
 //! Read next: `any_history`, `object`, `algorithm`.
@@ -48,8 +49,8 @@ use crate::model::Model;
 /// The result of a check.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Verdict<K> {
-    /// Linearizable. For each key, the ids of its operations in an order that proves it. Operations that are not in the
-    /// order had no effect.
+    /// Linearizable. For each key, the ids of its operations in an order that proves it. Operations
+    /// that are not in the order had no effect.
     Ok(BTreeMap<K, Vec<u64>>),
     /// Not linearizable.
     Illegal(Illegal<K>),
@@ -67,10 +68,11 @@ pub enum Verdict<K> {
 pub struct Illegal<K> {
     /// The object.
     pub key: K,
-    /// The operation without a place. If the history of this key ended just before its return, it would be linearizable.
+    /// The operation without a place. If the history of this key ended just before its return, it
+    /// would be linearizable.
     pub operation: u64,
-    /// The answered operations of this key up to and including that one, by return time. No shorter prefix is illegal, if
-    /// operations that were pending then get the answers that they got later.
+    /// The answered operations of this key up to and including that one, by return time. No shorter
+    /// prefix is illegal, if operations that were pending then get the answers that they got later.
     pub prefix: Vec<u64>,
 }
 
@@ -78,8 +80,8 @@ pub struct Illegal<K> {
 ///
 /// # Panics
 ///
-/// If the order that was found does not explain the history when it is replayed. Then the model makes a false promise
-/// (see [`Model`]), or the search is wrong.
+/// If the order that was found does not explain the history when it is replayed. Then the model
+/// makes a false promise (see [`Model`]), or the search is wrong.
 ///
 /// # Example: a stale read
 ///
@@ -116,7 +118,11 @@ pub struct Illegal<K> {
 /// assert_eq!(illegal.operation, 2);
 /// # Ok::<(), squall_checkers::history::HistoryError>(())
 /// ```
-pub fn check<M: Model>(model: &M, history: &History<M::Input, M::Output>, limits: Limits<'_>) -> Verdict<M::Key> {
+pub fn check<M: Model>(
+    model: &M,
+    history: &History<M::Input, M::Output>,
+    limits: Limits<'_>,
+) -> Verdict<M::Key> {
     check_watched(model, history, limits, |_| {})
 }
 
@@ -136,7 +142,12 @@ pub struct Progress {
 impl Progress {
     fn before(keys: &[OfKey]) -> Self {
         let of_keys = keys.iter().filter(|of_key| 0 < of_key.judged).count();
-        Self { keys: 0, of_keys, operations: 0, of_operations: keys.iter().map(|of_key| of_key.judged).sum() }
+        Self {
+            keys: 0,
+            of_keys,
+            operations: 0,
+            of_operations: keys.iter().map(|of_key| of_key.judged).sum(),
+        }
     }
 }
 
@@ -154,7 +165,8 @@ pub fn check_watched<M: Model>(
     check_typed(model, history, None, limits, &mut watch).expect("it never declines")
 }
 
-/// Judges a history by one algorithm only; `None` if it declines. [`check`] chooses the algorithm itself.
+/// Judges a history by one algorithm only; `None` if it declines. [`check`] chooses the algorithm
+/// itself.
 #[doc(hidden)]
 pub fn check_by<M: Model>(
     algorithm: Algorithm,
@@ -174,11 +186,14 @@ fn check_typed<M: Model>(
 ) -> Option<Verdict<M::Key>> {
     let history = HistoryOf::new(model, history);
     let keys = history.by_key();
-    let key = |rank: usize| model.partition_key(&history.operations[keys[rank].places[0] as usize].input).into_owned();
+    let key = |rank: usize| {
+        model.partition_key(&history.operations[keys[rank].places[0] as usize].input).into_owned()
+    };
     check_keys(&history, &keys, &key, only, limits, watch)
 }
 
-/// Judges each object; `None` as soon as the `only` algorithm declines one. `key` names a key by its position in `keys`.
+/// Judges each object; `None` as soon as the `only` algorithm declines one. `key` names a key by
+/// its position in `keys`.
 pub(crate) fn check_keys<K: Ord>(
     history: &dyn AnyHistory,
     keys: &[OfKey],
@@ -203,7 +218,11 @@ pub(crate) fn check_keys<K: Ord>(
             }
             SearchResult::Dead(operation) => {
                 let prefix = returned_with(object, operation);
-                return Some(Verdict::Illegal(Illegal { key: key(rank), operation: object.id(operation), prefix }));
+                return Some(Verdict::Illegal(Illegal {
+                    key: key(rank),
+                    operation: object.id(operation),
+                    prefix,
+                }));
             }
             SearchResult::Limit(limit) => undecided = undecided.or(Some((rank, limit))),
         }
@@ -211,7 +230,12 @@ pub(crate) fn check_keys<K: Ord>(
         progress.operations += of_key.judged;
         watch(progress);
     }
-    Some(undecided.map_or(Verdict::Ok(orders), |(rank, limit)| Verdict::Unknown { key: key(rank), limit }))
+    Some(
+        undecided.map_or(Verdict::Ok(orders), |(rank, limit)| Verdict::Unknown {
+            key: key(rank),
+            limit,
+        }),
+    )
 }
 
 /// Returns the evidence: the operations that had returned before this one, and this one.

@@ -1,6 +1,7 @@
 //! One object with its operations, without the types of its model.
 //!
-//! [`ObjectOf`] is compiled once for each model. The algorithms use [`Object`] and [`Machine`], and are compiled only once.
+//! [`ObjectOf`] is compiled once for each model. The algorithms use [`Object`] and [`Machine`], and
+//! are compiled only once.
 //! Not here: the search for an order (`algorithm`).
 //! Read next: `partition`, `states`.
 
@@ -26,7 +27,8 @@ pub(crate) enum Leaves {
     Any,
 }
 
-/// The interface of an object for the algorithms. Operations are named by their positions in [`Partition::ops`].
+/// The interface of an object for the algorithms. Operations are named by their positions in
+/// [`Partition::ops`].
 pub(crate) trait Object {
     /// Returns the intervals in which its operations were pending.
     fn partition(&self) -> &Partition;
@@ -49,7 +51,8 @@ pub(crate) trait Object {
     /// Returns an operation in the form of [`Model::access`]; `None` if it does not have that form.
     fn access(&self, operation: u32) -> Option<Access<'_>>;
 
-    /// Returns an operation in the form of [`Model::queueing`], or of [`Model::queueing_unordered`].
+    /// Returns an operation in the form of [`Model::queueing`], or of
+    /// [`Model::queueing_unordered`].
     fn queueing(&self, operation: u32, leaves: Leaves) -> Option<Queueing<'_>>;
 
     /// Returns an operation in the form of [`Model::membership`].
@@ -58,18 +61,19 @@ pub(crate) trait Object {
     /// Returns the object before any operation, with knowledge of the rest of the history.
     fn machine(&self) -> Anew<'_>;
 
-    /// Returns whether the order is valid: it holds every answered operation once, none that returned before one ahead of
-    /// it was invoked, and gives each the answer it had.
+    /// Returns whether the order is valid: it holds every answered operation once, none that
+    /// returned before one ahead of it was invoked, and gives each the answer it had.
     ///
-    /// The test does not use the rules by which orders are found. It replays the order on the plain model and against
-    /// real time. So a wrong rule cannot make a history look right.
+    /// The test does not use the rules by which orders are found. It replays the order on the plain
+    /// model and against real time. So a wrong rule cannot make a history look right.
     fn is_explained_by(&self, order: &[u32]) -> bool;
 
-    /// Describes the state after these operations; `None` if they cannot take effect one by one with the answers that they had.
+    /// Describes the state after these operations; `None` if they cannot take effect one by one
+    /// with the answers that they had.
     fn state_after(&self, order: &[u32]) -> Option<String>;
 
-    /// Returns a part of the history: these operations, each with whether its answer counts. Without an answer it may
-    /// have had no effect.
+    /// Returns a part of the history: these operations, each with whether its answer counts.
+    /// Without an answer it may have had no effect.
     fn part(&self, operations: &[(u32, bool)]) -> Box<dyn Object + '_>;
 }
 
@@ -123,7 +127,10 @@ impl<'a, M: Model> Known<'a, M> {
 
     /// Returns the operation as the model sees it.
     pub(super) fn call(&self) -> Call<'a, M::Input, M::Output> {
-        Call { input: &self.operation.input, output: self.operation.outcome.output().filter(|_| self.is_answered) }
+        Call {
+            input: &self.operation.input,
+            output: self.operation.outcome.output().filter(|_| self.is_answered),
+        }
     }
 }
 
@@ -144,8 +151,8 @@ impl<'a, M: Model> ObjectOf<'a, M> {
         Self::of(model, ops)
     }
 
-    /// Drops failed operations and reads without an answer, because they carry no information. An operation in `ops`
-    /// stays answered only if it has an answer.
+    /// Drops failed operations and reads without an answer, because they carry no information. An
+    /// operation in `ops` stays answered only if it has an answer.
     fn of(model: &'a M, mut ops: Vec<Known<'a, M>>) -> Box<Self> {
         let mut spans = Spans::with_capacity(ops.len());
         let mut kept = 0;
@@ -158,7 +165,11 @@ impl<'a, M: Model> ObjectOf<'a, M> {
             };
             let read_only = model.is_read_only(Known::<M>::call(&known));
             if known.is_answered || !(read_only || mutant!(UnknownMeansNever)) {
-                spans.add(operation.invoked_at, known.is_answered.then_some(operation.returned_at), read_only);
+                spans.add(
+                    operation.invoked_at,
+                    known.is_answered.then_some(operation.returned_at),
+                    read_only,
+                );
                 ops[kept] = known;
                 kept += 1;
             }
@@ -181,13 +192,18 @@ impl<'a, M: Model> ObjectOf<'a, M> {
     fn init(&self) -> M::State {
         // Without an operation the key is unknown, and the state does not matter.
         let first = self.ops.first();
-        first.map_or_else(|| self.model.init(), |op| self.model.init_of(&self.model.partition_key(&op.operation.input)))
+        first.map_or_else(
+            || self.model.init(),
+            |op| self.model.init_of(&self.model.partition_key(&op.operation.input)),
+        )
     }
 
     /// Returns the model's knowledge of the rest of the history at each return.
     fn horizon(&self) -> M::Horizon {
         let mut uses = Vec::with_capacity(self.ops.len());
-        self.partition.by_return(&mut |operation, returns| uses.push(Use { call: self.call(operation), returns }));
+        self.partition.by_return(&mut |operation, returns| {
+            uses.push(Use { call: self.call(operation), returns })
+        });
         self.model.horizon(&uses)
     }
 }
@@ -215,7 +231,9 @@ impl<M: Model> Object for ObjectOf<'_, M> {
 
     fn initial_value(&self) -> Value<'_> {
         let first = self.ops.first();
-        let of = |op: &Known<'_, M>| self.model.initial_value_of(&self.model.partition_key(&op.operation.input));
+        let of = |op: &Known<'_, M>| {
+            self.model.initial_value_of(&self.model.partition_key(&op.operation.input))
+        };
         first.map_or_else(|| self.model.initial_value(), of)
     }
 
@@ -236,7 +254,13 @@ impl<M: Model> Object for ObjectOf<'_, M> {
 
     fn machine(&self) -> Anew<'_> {
         let horizon = Rc::new(self.horizon());
-        Box::new(MachineOf { object: self, horizon, foresight: true, first: self.init(), states: Interned::new() })
+        Box::new(MachineOf {
+            object: self,
+            horizon,
+            foresight: true,
+            first: self.init(),
+            states: Interned::new(),
+        })
     }
 
     fn is_explained_by(&self, order: &[u32]) -> bool {
@@ -265,7 +289,10 @@ impl<M: Model> Object for ObjectOf<'_, M> {
         let mut ops = Vec::with_capacity(operations.len());
         for (place, is_answered) in operations {
             let known = &self.ops[*place as usize];
-            ops.push(Known { operation: known.operation, is_answered: known.is_answered && *is_answered });
+            ops.push(Known {
+                operation: known.operation,
+                is_answered: known.is_answered && *is_answered,
+            });
         }
         Self::of(self.model, ops)
     }
@@ -290,18 +317,32 @@ struct MachineOf<'p, 'a, M: Model> {
 
 impl<'p, 'a, M: Model> MachineOf<'p, 'a, M> {
     fn beginning(&self, first: M::State, foresight: bool) -> Self {
-        Self { object: self.object, horizon: Rc::clone(&self.horizon), foresight, first, states: Interned::new() }
+        Self {
+            object: self.object,
+            horizon: Rc::clone(&self.horizon),
+            foresight,
+            first,
+            states: Interned::new(),
+        }
     }
 }
 
 impl<M: Model> Machine for MachineOf<'_, '_, M> {
     fn start(&mut self, now: u64, fades: &mut Fades) -> StateId {
-        let rules = Rules { model: self.object.model, horizon: self.foresight.then_some(&*self.horizon) };
+        let rules =
+            Rules { model: self.object.model, horizon: self.foresight.then_some(&*self.horizon) };
         self.states.number_at(rules, self.first.clone(), (now, fades))
     }
 
-    fn step(&mut self, from: StateId, operation: u32, now: u64, fades: &mut Fades) -> Option<StateId> {
-        let rules = Rules { model: self.object.model, horizon: self.foresight.then_some(&*self.horizon) };
+    fn step(
+        &mut self,
+        from: StateId,
+        operation: u32,
+        now: u64,
+        fades: &mut Fades,
+    ) -> Option<StateId> {
+        let rules =
+            Rules { model: self.object.model, horizon: self.foresight.then_some(&*self.horizon) };
         self.states.step(rules, from, self.object.call(operation), (now, fades))
     }
 
@@ -320,7 +361,11 @@ impl<M: Model> Machine for MachineOf<'_, '_, M> {
 
 impl<'p, M: Model> Restart<'p> for MachineOf<'p, '_, M> {
     fn inert_from(&self, operation: u32) -> u64 {
-        if self.foresight { self.object.model.inert_from(&self.horizon, self.object.call(operation).input) } else { u64::MAX }
+        if self.foresight {
+            self.object.model.inert_from(&self.horizon, self.object.call(operation).input)
+        } else {
+            u64::MAX
+        }
     }
 
     fn again(&self, foresight: bool) -> Anew<'p> {

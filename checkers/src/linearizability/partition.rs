@@ -1,6 +1,7 @@
 //! The intervals in which the operations on one object were pending, in the order of events.
 //!
-//! Not here: the operations themselves (`object`), the search for an order (`search`, `depth`, `unique`, `decrease`).
+//! Not here: the operations themselves (`object`), the search for an order (`search`, `depth`,
+//! `unique`, `decrease`).
 //! Read next: `search`.
 
 use crate::mutants::mutant;
@@ -14,8 +15,8 @@ pub(super) const NEVER: u32 = u32::MAX;
 pub(crate) struct Op {
     /// The position of its invocation among the events.
     pub invoked: u32,
-    /// The position of its return among the events. [`NEVER`]: its outcome is unknown, so it may take effect at any time,
-    /// or never.
+    /// The position of its return among the events. [`NEVER`]: its outcome is unknown, so it may
+    /// take effect at any time, or never.
     pub returned: u32,
     /// See [`crate::model::Model::is_read_only`].
     pub read_only: bool,
@@ -32,7 +33,8 @@ pub(crate) enum Event {
 #[derive(Debug)]
 pub(crate) struct Partition {
     pub ops: Vec<Op>,
-    /// By time. Of simultaneous events invocations come first, which makes the operations concurrent.
+    /// By time. Of simultaneous events invocations come first, which makes the operations
+    /// concurrent.
     pub events: Vec<Event>,
 }
 
@@ -45,14 +47,19 @@ impl Partition {
         })
     }
 
-    /// Visits each operation with the rank of its return, counted from 1. Those without a return come last, with `u64::MAX`.
+    /// Visits each operation with the rank of its return, counted from 1. Those without a return
+    /// come last, with `u64::MAX`.
     pub(super) fn by_return(&self, visit: &mut dyn FnMut(u32, u64)) {
         self.returned().zip(1..).for_each(|(operation, rank)| visit(operation, rank));
-        (0..).zip(&self.ops).filter(|(_, op)| op.returned == NEVER).for_each(|(operation, _)| visit(operation, u64::MAX));
+        (0..)
+            .zip(&self.ops)
+            .filter(|(_, op)| op.returned == NEVER)
+            .for_each(|(operation, _)| visit(operation, u64::MAX));
     }
 
-    /// Finds the first return after which there is no order: its position among the events, and its operation. The whole
-    /// history must have no order. `has_order` tests a prefix of the events, given its length.
+    /// Finds the first return after which there is no order: its position among the events, and its
+    /// operation. The whole history must have no order. `has_order` tests a prefix of the events,
+    /// given its length.
     pub(super) fn first_death(&self, has_order: impl Fn(u32) -> bool) -> Option<(u32, u32)> {
         let returns = (0..).zip(&self.events).filter_map(|(at, event)| match event {
             Event::Return(operation) => Some((at, *operation)),
@@ -86,7 +93,11 @@ pub(super) struct Spans {
 
 impl Spans {
     pub(super) fn with_capacity(count: usize) -> Self {
-        Self { ops: Vec::with_capacity(count), invokes: Vec::with_capacity(count), returns: Vec::with_capacity(count) }
+        Self {
+            ops: Vec::with_capacity(count),
+            invokes: Vec::with_capacity(count),
+            returns: Vec::with_capacity(count),
+        }
     }
 
     /// Adds an operation; `returned_at` is `None` if it has no answer.

@@ -1,7 +1,8 @@
 //! The pending operations at a moment, and the step from one configuration to another.
 //!
-//! Both depend only on the events so far and on one configuration. `search` keeps the set of configurations. `steps`
-//! takes the same steps once more, along the way that a search found, and so gets the order.
+//! Both depend only on the events so far and on one configuration. `search` keeps the set of
+//! configurations. `steps` takes the same steps once more, along the way that a search found, and
+//! so gets the order.
 //!
 //! Three rules keep the configurations few. Each drops only configurations that another one covers:
 //!
@@ -45,7 +46,8 @@ pub(super) struct Slots<const W: usize> {
     /// The operations of unknown outcome, and those of them that are inert by now.
     pub unknown: Bits<W>,
     pub inert: Bits<W>,
-    /// By slot: the operations that it absorbs, and the interchangeable ones that are taken before it.
+    /// By slot: the operations that it absorbs, and the interchangeable ones that are taken before
+    /// it.
     hides: Vec<Bits<W>>,
     ahead: Vec<Bits<W>>,
 }
@@ -99,10 +101,11 @@ impl<const W: usize> Slots<W> {
         self.occupied.iter().find(is_it).expect("an operation that returns is pending")
     }
 
-    /// Returns the operations that may take effect next in a configuration, one of each interchangeable kind.
+    /// Returns the operations that may take effect next in a configuration, one of each
+    /// interchangeable kind.
     ///
-    /// If equal operations are pending, the one that returns first can take the place of the other. But a free operation
-    /// must not replace one that must still take effect.
+    /// If equal operations are pending, the one that returns first can take the place of the other.
+    /// But a free operation must not replace one that must still take effect.
     pub(super) fn candidates(&self, config: &Config<W>) -> Bits<W> {
         let pending = config.todo.or(&config.free);
         let inert = pending.and(&self.inert);
@@ -133,7 +136,8 @@ impl<const W: usize> Slots<W> {
         successors
     }
 
-    /// Returns the operations that must take effect, and could do so unseen just before the one in `slot`.
+    /// Returns the operations that must take effect, and could do so unseen just before the one in
+    /// `slot`.
     fn hidden(&self, from: &Config<W>, slot: usize) -> Bits<W> {
         let mut hidden = from.todo.and(&self.hides[slot]);
         hidden.clear(slot);
@@ -169,7 +173,12 @@ impl<const W: usize> Slots<W> {
 
 impl<const W: usize> Slots<W> {
     /// Gives an invoked operation a slot.
-    pub(super) fn occupy(&mut self, machine: &dyn Machine, pending: Pending, is_unknown: bool) -> usize {
+    pub(super) fn occupy(
+        &mut self,
+        machine: &dyn Machine,
+        pending: Pending,
+        is_unknown: bool,
+    ) -> usize {
         let slot = self.vacant.pop().unwrap_or_else(|| {
             assert!(self.slots.len() < W * 64, "the sets are wide enough for what is pending");
             self.slots.push(None);
@@ -180,14 +189,20 @@ impl<const W: usize> Slots<W> {
         let (mut hides, mut ahead) = (Bits::EMPTY, Bits::EMPTY);
         for other in self.occupied.iter() {
             let known = self.slots[other].as_ref().expect("only occupied slots are pending");
-            if machine.absorbs(pending.operation, known.operation) || mutant!(HidesWhatItDoesNotAbsorb) {
+            if machine.absorbs(pending.operation, known.operation)
+                || mutant!(HidesWhatItDoesNotAbsorb)
+            {
                 hides.set(other);
             }
             if machine.absorbs(known.operation, pending.operation) {
                 self.hides[other].set(slot);
             }
             if known.number == pending.number {
-                if known.returns <= pending.returns { ahead.set(other) } else { self.ahead[other].set(slot) }
+                if known.returns <= pending.returns {
+                    ahead.set(other)
+                } else {
+                    self.ahead[other].set(slot)
+                }
             }
         }
         (self.hides[slot], self.ahead[slot]) = (hides, ahead);
@@ -199,15 +214,22 @@ impl<const W: usize> Slots<W> {
         slot
     }
 
-    pub(super) fn step(&self, states: &mut States, machine: &mut dyn Machine, from: StateId, slot: usize) -> Option<StateId> {
+    pub(super) fn step(
+        &self,
+        states: &mut States,
+        machine: &mut dyn Machine,
+        from: StateId,
+        slot: usize,
+    ) -> Option<StateId> {
         let Pending { operation, number, .. } = *self.at(slot);
         states.step(machine, from, (number, operation), self.now)
     }
 
-    /// Returns the configuration after the operation in `slot`. `None` if it is impossible, or if another configuration
-    /// covers all that could follow.
+    /// Returns the configuration after the operation in `slot`. `None` if it is impossible, or if
+    /// another configuration covers all that could follow.
     ///
-    /// Before `target` takes effect, another operation does so only if it makes a difference for a later one.
+    /// Before `target` takes effect, another operation does so only if it makes a difference for a
+    /// later one.
     pub(super) fn take(
         &self,
         states: &mut States,
@@ -219,7 +241,9 @@ impl<const W: usize> Slots<W> {
         let state = self.step(states, machine, from.state, slot)?;
         let hidden = self.hidden(from, slot);
         let changes_nothing = from.free.has(slot) && state == from.state && hidden.is_empty();
-        if changes_nothing || (slot != target && !self.leads_on(states, machine, from, slot, state, &hidden)) {
+        if changes_nothing
+            || (slot != target && !self.leads_on(states, machine, from, slot, state, &hidden))
+        {
             return None;
         }
         let mut next = *from;
@@ -248,9 +272,10 @@ impl<const W: usize> Slots<W> {
         self.settle_all(states, machine, config, sink);
     }
 
-    /// Returns whether the operation in `slot` makes a difference for a later one. It makes none if each operation that
-    /// is possible after it would be as good right away: with the same state as the result, with the one in `slot` free
-    /// or hidden, and hiding everything that the one in `slot` hides.
+    /// Returns whether the operation in `slot` makes a difference for a later one. It makes none if
+    /// each operation that is possible after it would be as good right away: with the same state as
+    /// the result, with the one in `slot` free or hidden, and hiding everything that the one in
+    /// `slot` hides.
     fn leads_on(
         &self,
         states: &mut States,
@@ -269,7 +294,9 @@ impl<const W: usize> Slots<W> {
             if mutant!(WhatLeadsOnForgetsTheHidden) {
                 shown = Bits::EMPTY;
             }
-            !(is_free || hides.has(slot)) || !shown.is_empty() || Some(after) != self.step(states, machine, from.state, next)
+            !(is_free || hides.has(slot))
+                || !shown.is_empty()
+                || Some(after) != self.step(states, machine, from.state, next)
         })
     }
 

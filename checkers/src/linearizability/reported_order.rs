@@ -11,14 +11,15 @@ use crate::sort;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-/// Verifies an order that the system itself reports. `positions` says for each operation of the history when it took effect.
+/// Verifies an order that the system itself reports. `positions` says for each operation of the
+/// history when it took effect.
 ///
-/// In a replicated log, the position of a write is its index. That of a read is the index up to which its server had
-/// applied. Of operations with the same position, reads come last. `None` is for operations that had no effect, so an
-/// answered operation must have a position.
+/// In a replicated log, the position of a write is its index. That of a read is the index up to
+/// which its server had applied. Of operations with the same position, reads come last. `None` is
+/// for operations that had no effect, so an answered operation must have a position.
 ///
-/// The result is the same as in [`super::Verdict::Ok`]. `None` proves nothing, because the system may be wrong only about
-/// the order. [`super::check`] decides.
+/// The result is the same as in [`super::Verdict::Ok`]. `None` proves nothing, because the system
+/// may be wrong only about the order. [`super::check`] decides.
 ///
 /// # Panics
 ///
@@ -45,7 +46,10 @@ use std::collections::BTreeMap;
 ///     ..put(3, b"")
 /// };
 /// let history = History::new(vec![put(1, b"a"), put(2, b"b"), read])?;
-/// assert_eq!(verify_witness(&Kv, &history, &[Some(7), Some(8), Some(7)]), Some([(key, vec![1, 3, 2])].into()));
+/// assert_eq!(
+///     verify_witness(&Kv, &history, &[Some(7), Some(8), Some(7)]),
+///     Some([(key, vec![1, 3, 2])].into())
+/// );
 /// assert_eq!(verify_witness(&Kv, &history, &[Some(7), Some(8), Some(8)]), None);
 /// # Ok::<(), squall_checkers::history::HistoryError>(())
 /// ```
@@ -54,12 +58,19 @@ pub fn verify_witness<M: Model>(
     history: &History<M::Input, M::Output>,
     positions: &[Option<u64>],
 ) -> Option<BTreeMap<M::Key, Vec<u64>>> {
-    assert_eq!(history.operations().len(), positions.len(), "each operation has a position, or none");
+    assert_eq!(
+        history.operations().len(),
+        positions.len(),
+        "each operation has a position, or none"
+    );
     let operations = history.operations();
-    // Operations are large and many. So only positions are sorted, and each operation is read when its turn comes.
-    let mut placed: Vec<(u64, u32)> = (0..).zip(positions).filter_map(|(place, at)| Some(((*at)?, place))).collect();
+    // Operations are large and many. So only positions are sorted, and each operation is read when
+    // its turn comes.
+    let mut placed: Vec<(u64, u32)> =
+        (0..).zip(positions).filter_map(|(place, at)| Some(((*at)?, place))).collect();
     sort::numbered(&mut placed);
-    let mut replay = Replay { model, keys: Keys::default(), objects: Vec::new(), orders: Vec::new() };
+    let mut replay =
+        Replay { model, keys: Keys::default(), objects: Vec::new(), orders: Vec::new() };
     let mut ties = Vec::new();
     for at_once in placed.chunk_by(|(at, _), (next, _)| at == next) {
         if let [(_, place)] = at_once {
@@ -67,13 +78,16 @@ pub fn verify_witness<M: Model>(
             continue;
         }
         ties.extend(at_once.iter().map(|(_, place)| &operations[*place as usize]));
-        let is_last =
-            |operation: &OperationOf<M>| model.is_read_only(Known::<M>::new(operation).call()) != mutant!(WitnessReadsFirst);
+        let is_last = |operation: &OperationOf<M>| {
+            model.is_read_only(Known::<M>::new(operation).call()) != mutant!(WitnessReadsFirst)
+        };
         ties.sort_by_key(|operation| (is_last(operation), operation.invoked_at));
         ties.drain(..).try_for_each(|operation| replay.take(operation))?;
     }
     let left_out = operations.iter().zip(positions).filter(|(_, at)| at.is_none());
-    left_out.map(|(operation, _)| operation).try_for_each(|operation| replay.leave_out(operation))?;
+    left_out
+        .map(|(operation, _)| operation)
+        .try_for_each(|operation| replay.leave_out(operation))?;
     Some(replay.orders())
 }
 

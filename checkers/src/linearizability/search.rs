@@ -1,10 +1,11 @@
 //! Just-in-time configuration sets: all possible states of the object, from event to event.
 //!
-//! Wing and Gong's search in Lowe's just-in-time variant, breadth first. No operation takes effect before it must. When
-//! an operation returns, configurations in which it has not taken effect are continued by other pending operations until
-//! it does, or they die. Superfluous configurations are dropped (`config`, `pending`), and so are differences that the
-//! rest of the history cannot see ([`crate::model::Model::fades`]). If nothing is pending and the state is certain, the
-//! history is cut: the part before the cut needs no more memory, except for its order.
+//! Wing and Gong's search in Lowe's just-in-time variant, breadth first. No operation takes effect
+//! before it must. When an operation returns, configurations in which it has not taken effect are
+//! continued by other pending operations until it does, or they die. Superfluous configurations are
+//! dropped (`config`, `pending`), and so are differences that the rest of the history cannot see
+//! ([`crate::model::Model::fades`]). If nothing is pending and the state is certain, the history is
+//! cut: the part before the cut needs no more memory, except for its order.
 //!
 //! Not here: building the order (`steps`), and its proof (`object`).
 //! Read next: `steps`.
@@ -55,13 +56,27 @@ impl<const W: usize> Frontier<W> {
         let slots = Slots::new(1);
         let mut states = States::new(operations);
         let configs = vec![Config::start(states.start(machine, slots.now))];
-        Self { states, slots, configs, steps, seen: Table::new(), next: Table::new(), work: vec![], done: vec![] }
+        Self {
+            states,
+            slots,
+            configs,
+            steps,
+            seen: Table::new(),
+            next: Table::new(),
+            work: vec![],
+            done: vec![],
+        }
     }
 
     fn bytes(&self) -> usize {
         let configs = (self.configs.capacity() + self.done.capacity()) * size_of::<Config<W>>();
         let steps = self.steps.as_ref().map_or(0, Steps::bytes);
-        configs + steps + self.states.bytes() + self.slots.bytes() + self.seen.bytes() + self.next.bytes()
+        configs
+            + steps
+            + self.states.bytes()
+            + self.slots.bytes()
+            + self.seen.bytes()
+            + self.next.bytes()
     }
 
     pub(super) fn invoke(&mut self, machine: &mut dyn Machine, pending: Pending, is_unknown: bool) {
@@ -78,7 +93,12 @@ impl<const W: usize> Frontier<W> {
     }
 
     /// Lets the pending operation with this position in the history return; `false` if it cannot.
-    pub(super) fn give_back(&mut self, machine: &mut dyn Machine, index: u32, meter: &mut Meter<'_>) -> Result<bool, Halt> {
+    pub(super) fn give_back(
+        &mut self,
+        machine: &mut dyn Machine,
+        index: u32,
+        meter: &mut Meter<'_>,
+    ) -> Result<bool, Halt> {
         let slot = self.slots.slot_of(index);
         self.close(machine, slot, meter)?;
         if self.done.is_empty() {
@@ -105,7 +125,12 @@ impl<const W: usize> Frontier<W> {
     }
 
     /// Collects in `done` all different configurations in which `target` took effect or may have.
-    fn close(&mut self, machine: &mut dyn Machine, target: usize, meter: &mut Meter<'_>) -> Result<(), Halt> {
+    fn close(
+        &mut self,
+        machine: &mut dyn Machine,
+        target: usize,
+        meter: &mut Meter<'_>,
+    ) -> Result<(), Halt> {
         self.done.clear();
         self.work.clear();
         self.seen.reset(self.slots.inert);
@@ -131,7 +156,10 @@ impl<const W: usize> Frontier<W> {
     /// Continues with each pending operation, if that may lead to `target`.
     fn continue_by_one(&mut self, machine: &mut dyn Machine, from: &Config<W>, target: usize) {
         for slot in self.slots.candidates(from).iter() {
-            let Some(mut next) = self.slots.take(&mut self.states, machine, from, slot, target) else { continue };
+            let Some(mut next) = self.slots.take(&mut self.states, machine, from, slot, target)
+            else {
+                continue;
+            };
             if let Some(steps) = &mut self.steps {
                 next.step = steps.push(from.step, self.slots.now, self.slots.at(slot).index);
             }
@@ -174,8 +202,8 @@ impl<const W: usize> Slots<W> {
     }
 }
 
-/// Between two cuts there are at least this many events, and at least this part of all events. Cuts are rare, because each
-/// one looks at all operations.
+/// Between two cuts there are at least this many events, and at least this part of all events. Cuts
+/// are rare, because each one looks at all operations.
 const CUT_EVERY: usize = 8;
 const CUT_PART: usize = 256;
 
@@ -204,7 +232,8 @@ impl<'p, const W: usize> Sets<'p, W> {
         Self { machine, partition, numbers, frontier, at: 0, cut, order: Vec::new() }
     }
 
-    /// Continues the search. Returns the positions of the operations in an order, or the reason why there is none.
+    /// Continues the search. Returns the positions of the operations in an order, or the reason why
+    /// there is none.
     pub(super) fn run(&mut self, meter: &mut Meter<'_>) -> Result<Vec<u32>, Stop> {
         let (partition, numbers) = (self.partition, self.numbers);
         while let Some(event) = partition.events.get(self.at) {
@@ -234,7 +263,8 @@ impl<'p, const W: usize> Sets<'p, W> {
 
     /// Cuts the history if nothing is pending and only one state is possible.
     fn cut_if_quiet(&mut self) {
-        let forgotten = if mutant!(CutsForgetTheUnknown) { self.frontier.slots.unknown.count() } else { 0 };
+        let forgotten =
+            if mutant!(CutsForgetTheUnknown) { self.frontier.slots.unknown.count() } else { 0 };
         let is_quiet = self.frontier.slots.len() == forgotten as usize;
         let is_certain = self.frontier.configs.len() == 1 || mutant!(CutsThoughUncertain);
         if is_quiet && is_certain {
@@ -255,21 +285,40 @@ impl<'p, const W: usize> Sets<'p, W> {
         }
     }
 
-    /// Adds to the order the operations that took effect since the cut, along one of the remaining ways.
+    /// Adds to the order the operations that took effect since the cut, along one of the remaining
+    /// ways.
     fn settle(&mut self) {
         let steps = self.frontier.steps.as_ref().expect("it was asked for");
         let pending = |index: u32| pending(&*self.machine, self.partition, self.numbers, index);
         let place = self.frontier.configs[0].step;
-        self.order.extend(steps.order::<W>(place, self.partition, (&self.cut, self.at), &pending, true));
+        self.order.extend(steps.order::<W>(
+            place,
+            self.partition,
+            (&self.cut, self.at),
+            &pending,
+            true,
+        ));
     }
 }
 
 /// Returns an operation of the history in the form that the search uses.
-pub(super) fn pending(machine: &dyn Restart<'_>, partition: &Partition, numbers: &[u32], index: u32) -> Pending {
+pub(super) fn pending(
+    machine: &dyn Restart<'_>,
+    partition: &Partition,
+    numbers: &[u32],
+    index: u32,
+) -> Pending {
     let op = partition.ops[index as usize];
     let inert_from = if op.returned == NEVER { machine.inert_from(index) } else { u64::MAX };
     let number = numbers[index as usize];
-    Pending { operation: index, index, number, returns: op.returned, read_only: op.read_only, inert_from }
+    Pending {
+        operation: index,
+        index,
+        number,
+        returns: op.returned,
+        read_only: op.read_only,
+        inert_from,
+    }
 }
 
 impl<const W: usize> Config<W> {

@@ -1,7 +1,7 @@
 //! States by number. The search compares and copies only numbers, and computes each step only once.
 //!
-//! The search does not depend on the model. It uses a [`Machine`], which is compiled once for each model. All code that
-//! is built on it is compiled only once.
+//! The search does not depend on the model. It uses a [`Machine`], which is compiled once for each
+//! model. All code that is built on it is compiled only once.
 //! Not here: the choice of steps (`search`), the states themselves (`interned`).
 //! Read next: `pending`.
 
@@ -11,16 +11,25 @@ use crate::mutants::mutant;
 /// The number of a state, in the order in which the states were first reached.
 pub(super) type StateId = u32;
 
-/// For each state, the last return up to which it differs from the state that it fades into, and that state.
+/// For each state, the last return up to which it differs from the state that it fades into, and
+/// that state.
 pub(super) type Fades = Vec<(u64, StateId)>;
 
-/// The interface of an object for the searches. Operations have the numbers of [`super::pending::Pending::operation`].
+/// The interface of an object for the searches. Operations have the numbers of
+/// [`super::pending::Pending::operation`].
 pub(crate) trait Machine {
     /// Returns the number of the initial state.
     fn start(&mut self, now: u64, fades: &mut Fades) -> StateId;
 
-    /// Returns the number of the state after an operation; `None` if it is impossible. A new state adds to `fades`.
-    fn step(&mut self, from: StateId, operation: u32, now: u64, fades: &mut Fades) -> Option<StateId>;
+    /// Returns the number of the state after an operation; `None` if it is impossible. A new state
+    /// adds to `fades`.
+    fn step(
+        &mut self,
+        from: StateId,
+        operation: u32,
+        now: u64,
+        fades: &mut Fades,
+    ) -> Option<StateId>;
 
     /// See [`crate::model::Model::absorbs`].
     fn absorbs(&self, later: u32, earlier: u32) -> bool;
@@ -37,8 +46,8 @@ pub(crate) trait Restart<'p>: Machine {
     /// See [`crate::model::Model::inert_from`].
     fn inert_from(&self, operation: u32) -> u64;
 
-    /// Returns the same machine before its first step. With `foresight`, it uses the model's knowledge of the rest of the
-    /// history.
+    /// Returns the same machine before its first step. With `foresight`, it uses the model's
+    /// knowledge of the rest of the history.
     fn again(&self, foresight: bool) -> Anew<'p>;
 
     /// Returns a machine that begins in this state.
@@ -88,14 +97,15 @@ impl States {
         machine.start(now, &mut self.fades)
     }
 
-    /// Returns the state that stands for this one if `now` is the next return: the one that it has faded into, if it has.
+    /// Returns the state that stands for this one if `now` is the next return: the one that it has
+    /// faded into, if it has.
     pub(super) fn blur(&self, id: StateId, now: u64) -> StateId {
         let (until, into) = self.fades[id as usize];
         if until < now.saturating_add(u64::from(mutant!(FadesTooEarly))) { into } else { id }
     }
 
-    /// Returns the state after an operation, or the state that it has faded into; `None` if the operation is impossible.
-    /// Operations with the same number must be equal.
+    /// Returns the state after an operation, or the state that it has faded into; `None` if the
+    /// operation is impossible. Operations with the same number must be equal.
     pub(super) fn step(
         &mut self,
         machine: &mut dyn Machine,

@@ -1,7 +1,8 @@
 //! The ways on which a search reached its configurations, and the order along one of them.
 //!
-//! A way stores only the operations that were taken, each with its return. The rules determine the operations that became
-//! free or were absorbed. These are computed again for the one way that is needed.
+//! A way stores only the operations that were taken, each with its return. The rules determine the
+//! operations that became free or were absorbed. These are computed again for the one way that is
+//! needed.
 //! Not here: the rules (`pending`).
 
 use super::config::Config;
@@ -63,7 +64,11 @@ impl Steps {
             if places[place] != NEVER {
                 places[place] = position(kept);
                 let step = self.steps[place];
-                let before = if mutant!(PrunedStepsForgetTheirWay) { START } else { places[step.before as usize] };
+                let before = if mutant!(PrunedStepsForgetTheirWay) {
+                    START
+                } else {
+                    places[step.before as usize]
+                };
                 self.steps[kept] = Step { before, ..step };
                 kept += 1;
             }
@@ -73,7 +78,8 @@ impl Steps {
         frontier.iter_mut().for_each(|config| config.step = places[config.step as usize]);
     }
 
-    /// Returns the operations that were taken on the way, from the first to the last, each with its return.
+    /// Returns the operations that were taken on the way, from the first to the last, each with its
+    /// return.
     fn way(&self, mut place: u32) -> Vec<(u64, u32)> {
         let mut way = Vec::new();
         while place != START {
@@ -85,8 +91,9 @@ impl Steps {
         way
     }
 
-    /// Returns the operations in the order in which they took effect on the way from `cut` to `place`. The way goes
-    /// through the events up to `until`. `foresight` must be that of the search which found it.
+    /// Returns the operations in the order in which they took effect on the way from `cut` to
+    /// `place`. The way goes through the events up to `until`. `foresight` must be that of the
+    /// search which found it.
     pub(super) fn order<const W: usize>(
         &self,
         place: u32,
@@ -118,8 +125,17 @@ impl Steps {
                     let slot = slots.slot_of(index);
                     while let Some((_, taken)) = way.next_if(|(now, _)| *now == slots.now) {
                         let taken = slots.slot_of(taken);
-                        let state = slots.step(&mut states, machine, config.state, taken).expect("the search took it");
-                        slots.take_effect(&mut states, machine, &mut config, taken, state, &mut order);
+                        let state = slots
+                            .step(&mut states, machine, config.state, taken)
+                            .expect("the search took it");
+                        slots.take_effect(
+                            &mut states,
+                            machine,
+                            &mut config,
+                            taken,
+                            state,
+                            &mut order,
+                        );
                     }
                     slots.vacate(slot);
                     slots.pass_time();
@@ -131,8 +147,8 @@ impl Steps {
     }
 }
 
-/// A moment between two events at which nothing was pending and the state was certain. The events before it influence
-/// those after it only through that state.
+/// A moment between two events at which nothing was pending and the state was certain. The events
+/// before it influence those after it only through that state.
 pub(super) struct Cut<'p> {
     /// The number of events before it.
     pub at: usize,
@@ -163,7 +179,8 @@ impl Order {
         for (operation, _) in self.sightings.iter().filter(|(_, takes_effect)| *takes_effect) {
             takes_effect[*operation as usize] = true;
         }
-        let is_left = |operation: u32| !takes_effect[operation as usize] && !mutant!(FreedHasNoPlace);
+        let is_left =
+            |operation: u32| !takes_effect[operation as usize] && !mutant!(FreedHasNoPlace);
         let has_place = |&&(operation, is_final): &&(u32, bool)| is_final || is_left(operation);
         self.sightings.iter().filter(has_place).map(|(operation, _)| *operation).collect()
     }

@@ -1,11 +1,12 @@
 //! Judges a history while it arrives.
 //!
-//! Configuration sets never look back, so operations that have returned can be forgotten. But the outcome of an operation
-//! must be known before it can take effect. So events wait for the oldest operation in flight. Memory is bounded by the
-//! operations in flight and by the events since the oldest of them began. At a quiet point nothing waits.
+//! Configuration sets never look back, so operations that have returned can be forgotten. But the
+//! outcome of an operation must be known before it can take effect. So events wait for the oldest
+//! operation in flight. Memory is bounded by the operations in flight and by the events since the
+//! oldest of them began. At a quiet point nothing waits.
 //!
-//! A stream has no knowledge of the rest of the history ([`Model::horizon`]). So operations of unknown outcome stay
-//! pending for ever, and many of them cost more than in [`super::check`].
+//! A stream has no knowledge of the rest of the history ([`Model::horizon`]). So operations of
+//! unknown outcome stay pending for ever, and many of them cost more than in [`super::check`].
 //! Not here: an order that proves the verdict; only a complete history has one.
 
 use super::interned::{Interned, Rules};
@@ -59,8 +60,8 @@ pub enum StreamError {
 
 /// Judges events as they arrive.
 ///
-/// An operation precedes another one if its end was passed in before the other's invocation. If events have times, pass
-/// in the invocations of one moment first.
+/// An operation precedes another one if its end was passed in before the other's invocation. If
+/// events have times, pass in the invocations of one moment first.
 ///
 /// ```
 /// use bytes::Bytes;
@@ -106,7 +107,10 @@ impl<M: Model + Clone> Stream<M> {
         }
         self.in_flight.insert(id, key.clone());
         let model = &self.model;
-        self.objects.entry(key).or_insert_with_key(|key| KeyStream::new(model, key)).invoke(id, input);
+        self.objects
+            .entry(key)
+            .or_insert_with_key(|key| KeyStream::new(model, key))
+            .invoke(id, input);
         Ok(())
     }
 
@@ -123,15 +127,19 @@ impl<M: Model + Clone> Stream<M> {
         Ok(())
     }
 
-    /// Returns the present verdict. At a quiet point this costs next to nothing. Otherwise each call also judges the
-    /// events that wait for an operation in flight.
+    /// Returns the present verdict. At a quiet point this costs next to nothing. Otherwise each
+    /// call also judges the events that wait for an operation in flight.
     pub fn verdict(&self) -> SoFar<M::Key> {
         let mut undecided = None;
         for (key, object) in &self.objects {
             match object.now(&self.model, self.limits) {
                 StreamState::Alive => {}
-                StreamState::Dead(operation) => return SoFar::Illegal { key: key.clone(), operation },
-                StreamState::Lost(limit) => undecided = undecided.or(Some(SoFar::Unknown { key: key.clone(), limit })),
+                StreamState::Dead(operation) => {
+                    return SoFar::Illegal { key: key.clone(), operation };
+                }
+                StreamState::Lost(limit) => {
+                    undecided = undecided.or(Some(SoFar::Unknown { key: key.clone(), limit }))
+                }
             }
         }
         undecided.unwrap_or(SoFar::Ok)
@@ -182,7 +190,9 @@ enum Waiting<M: Model> {
 impl<M: Model> Clone for Waiting<M> {
     fn clone(&self) -> Self {
         match self {
-            Self::Invoke { id, input, end } => Self::Invoke { id: *id, input: input.clone(), end: end.clone() },
+            Self::Invoke { id, input, end } => {
+                Self::Invoke { id: *id, input: input.clone(), end: end.clone() }
+            }
             Self::Return { id } => Self::Return { id: *id },
         }
     }
@@ -206,7 +216,11 @@ struct KnownStates<M: Model> {
 
 impl<M: Model> Clone for KnownStates<M> {
     fn clone(&self) -> Self {
-        Self { first: self.first.clone(), states: self.states.clone(), operations: self.operations.clone() }
+        Self {
+            first: self.first.clone(),
+            states: self.states.clone(),
+            operations: self.operations.clone(),
+        }
     }
 }
 
@@ -242,10 +256,17 @@ impl<M: Model> Machine for View<'_, M> {
         self.known.states.number_at(rules, self.known.first.clone(), (now, fades))
     }
 
-    fn step(&mut self, from: StateId, operation: u32, now: u64, fades: &mut Fades) -> Option<StateId> {
+    fn step(
+        &mut self,
+        from: StateId,
+        operation: u32,
+        now: u64,
+        fades: &mut Fades,
+    ) -> Option<StateId> {
         let rules = Rules { model: self.model, horizon: None };
         let KnownStates { states, operations, .. } = &mut *self.known;
-        let operation = operations[operation as usize].as_ref().expect("a pending operation is known");
+        let operation =
+            operations[operation as usize].as_ref().expect("a pending operation is known");
         states.step(rules, from, operation.call(), (now, fades))
     }
 
@@ -284,7 +305,12 @@ impl KeySearch {
 
     /// Returns the number of an equal pending operation, or else a fresh one.
     fn number(&mut self, is_equal: &dyn Fn(u32) -> bool) -> u32 {
-        let equal = self.frontier.slots.iter().find(|other| is_equal(other.operation)).map(|other| other.number);
+        let equal = self
+            .frontier
+            .slots
+            .iter()
+            .find(|other| is_equal(other.operation))
+            .map(|other| other.number);
         equal.unwrap_or_else(|| self.fresh())
     }
 
@@ -304,9 +330,16 @@ impl KeySearch {
         self.frontier.invoke(machine, pending, is_unknown);
     }
 
-    /// Adds a return. Returns the machine's number for the operation, and the new state; `None` if it is not pending.
-    fn leave(&mut self, machine: &mut dyn Machine, id: u64, limits: Limits<'_>) -> Option<(u32, StreamState)> {
-        let (_, index) = self.numbers.swap_remove(self.numbers.iter().position(|(other, _)| *other == id)?);
+    /// Adds a return. Returns the machine's number for the operation, and the new state; `None` if
+    /// it is not pending.
+    fn leave(
+        &mut self,
+        machine: &mut dyn Machine,
+        id: u64,
+        limits: Limits<'_>,
+    ) -> Option<(u32, StreamState)> {
+        let (_, index) =
+            self.numbers.swap_remove(self.numbers.iter().position(|(other, _)| *other == id)?);
         let operation = self.frontier.slots.at(self.frontier.slots.slot_of(index)).operation;
         let state = match self.frontier.give_back(machine, index, &mut Meter::new(limits)) {
             Ok(true) => StreamState::Alive,
@@ -330,13 +363,22 @@ struct KeyStream<M: Model> {
 
 impl<M: Model> Clone for KeyStream<M> {
     fn clone(&self) -> Self {
-        Self { search: self.search.clone(), known: self.known.clone(), waiting: self.waiting.clone(), ..*self }
+        Self {
+            search: self.search.clone(),
+            known: self.known.clone(),
+            waiting: self.waiting.clone(),
+            ..*self
+        }
     }
 }
 
 impl<M: Model> KeyStream<M> {
     fn new(model: &M, key: &M::Key) -> Self {
-        let mut known = KnownStates { first: model.init_of(key), states: Interned::new(), operations: Vec::new() };
+        let mut known = KnownStates {
+            first: model.init_of(key),
+            states: Interned::new(),
+            operations: Vec::new(),
+        };
         Self {
             search: KeySearch::new(&mut known.machine(model)),
             known,
@@ -389,7 +431,14 @@ impl<M: Model> KeyStream<M> {
         self.waiting.clear();
     }
 
-    fn enter(&mut self, model: &M, id: u64, input: M::Input, outcome: Outcome<M::Output>, returns: u32) {
+    fn enter(
+        &mut self,
+        model: &M,
+        id: u64,
+        input: M::Input,
+        outcome: Outcome<M::Output>,
+        returns: u32,
+    ) {
         let is_unknown = outcome == Outcome::Unknown;
         if outcome == Outcome::Fail {
             return;
@@ -413,12 +462,17 @@ impl<M: Model> KeyStream<M> {
             other.input == operation.input && other.output == operation.output
         });
         let operation = self.known.add(operation);
-        let pending = Pending { operation, index: NEVER, number, returns, read_only, inert_from: u64::MAX };
+        let pending =
+            Pending { operation, index: NEVER, number, returns, read_only, inert_from: u64::MAX };
         self.search.enter(&mut self.known.machine(model), id, pending);
     }
 
     fn leave(&mut self, model: &M, id: u64, limits: Limits<'_>) {
-        let Some((operation, state)) = self.search.leave(&mut self.known.machine(model), id, limits) else { return };
+        let Some((operation, state)) =
+            self.search.leave(&mut self.known.machine(model), id, limits)
+        else {
+            return;
+        };
         self.state = state;
         if state == StreamState::Alive {
             self.known.operations[operation as usize] = None;
@@ -439,7 +493,8 @@ impl<M: Model> KeyStream<M> {
         let mut supposed = self.clone();
         for waiting in &mut supposed.waiting {
             if let Waiting::Invoke { end: end @ None, .. } = waiting {
-                let outcome = if mutant!(InFlightHasFailed) { Outcome::Fail } else { Outcome::Unknown };
+                let outcome =
+                    if mutant!(InFlightHasFailed) { Outcome::Fail } else { Outcome::Unknown };
                 *end = Some((outcome, NEVER));
             }
         }

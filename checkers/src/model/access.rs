@@ -1,7 +1,8 @@
-//! The effect of an operation on an object that holds one value, in a form that the checker understands.
+//! The effect of an operation on an object that holds one value, in a form that the checker
+//! understands.
 //!
-//! A model of such objects implements [`super::Model::access`]. Histories in which every written value is unique can then
-//! be judged in polynomial time.
+//! A model of such objects implements [`super::Model::access`]. Histories in which every written
+//! value is unique can then be judged in polynomial time.
 //! Not here: the algorithm (`linearizability::unique`).
 
 /// A value that can be compared.

@@ -46,7 +46,9 @@ pub enum Output {
 ///
 /// let [one, two] = [b"1", b"2"].map(|value| Bytes::from_static(value));
 /// let append = Input { key: Bytes::new(), action: Action::Append { element: two.clone() } };
-/// assert_eq!(AppendList.step(&vec![one.clone()], &append, Some(&Output::Done)), Some(vec![one, two]));
+/// assert_eq!(
+///     AppendList.step(&vec![one.clone()], &append, Some(&Output::Done)), Some(vec![one, two])
+/// );
 /// ```
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct AppendList;
@@ -66,10 +68,17 @@ impl Model for AppendList {
         Vec::new()
     }
 
-    fn step(&self, state: &Vec<Bytes>, input: &Input, output: Option<&Output>) -> Option<Vec<Bytes>> {
+    fn step(
+        &self,
+        state: &Vec<Bytes>,
+        input: &Input,
+        output: Option<&Output>,
+    ) -> Option<Vec<Bytes>> {
         match (&input.action, output) {
             (Action::Read, None) => Some(state.clone()),
-            (Action::Read, Some(Output::Elements(elements))) => (elements == state).then(|| state.clone()),
+            (Action::Read, Some(Output::Elements(elements))) => {
+                (elements == state).then(|| state.clone())
+            }
             (Action::Append { element }, None | Some(Output::Done)) => {
                 let mut grown = Vec::with_capacity(state.len() + 1);
                 grown.extend_from_slice(state);
@@ -118,15 +127,23 @@ mod tests {
         let [one, two] = [b"1", b"2"].map(|value| Bytes::from_static(value));
         let input = |action| Input { key: Bytes::new(), action };
         let append = |element: &Bytes| input(Action::Append { element: element.clone() });
-        let state = AppendList.step(&AppendList.init(), &append(&one), None).expect("an append is possible");
-        let state = AppendList.step(&state, &append(&two), Some(&Output::Done)).expect("an append is possible");
+        let state = AppendList
+            .step(&AppendList.init(), &append(&one), None)
+            .expect("an append is possible");
+        let state = AppendList
+            .step(&state, &append(&two), Some(&Output::Done))
+            .expect("an append is possible");
         let read = |elements: &[&Bytes]| {
             let elements = Output::Elements(elements.iter().copied().cloned().collect());
             AppendList.step(&state, &input(Action::Read), Some(&elements))
         };
         assert_eq!(read(&[&one, &two]), Some(vec![one.clone(), two.clone()]));
         assert_eq!((read(&[&two, &one]), read(&[&one])), (None, None));
-        assert_eq!(AppendList.step(&state, &append(&one), Some(&Output::Elements(vec![]))), None, "no answer of an append");
+        assert_eq!(
+            AppendList.step(&state, &append(&one), Some(&Output::Elements(vec![]))),
+            None,
+            "no answer of an append"
+        );
         assert_eq!(AppendList.describe_state(&state), "[\"1\", \"2\"]");
     }
 }

@@ -36,9 +36,9 @@ pub enum Action {
 
 /// An answer to a client.
 ///
-/// A compare-and-set that was answered "it is something else" *saw* the register, and is `Changed(false)`. If it is only
-/// known that it did not happen, it is [`Outcome::Fail`](crate::history::Outcome::Fail), which says nothing about the
-/// value.
+/// A compare-and-set that was answered "it is something else" *saw* the register, and is
+/// `Changed(false)`. If it is only known that it did not happen, it is
+/// [`Outcome::Fail`](crate::history::Outcome::Fail), which says nothing about the value.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Output {
     /// Done.
@@ -57,7 +57,9 @@ pub enum Output {
 /// use squall_checkers::model::cas_register::{Action, CasRegister, Input, Output};
 ///
 /// let [one, two] = [b"1", b"2"].map(|value| Bytes::from_static(value));
-/// let cas = Input { key: Bytes::new(), action: Action::Cas { expected: Some(one.clone()), value: two.clone() } };
+/// let cas = Input {
+///     key: Bytes::new(), action: Action::Cas { expected: Some(one.clone()), value: two.clone() }
+/// };
 /// let model = CasRegister::default();
 /// assert_eq!(model.step(&Some(one.clone()), &cas, Some(&Output::Changed(true))), Some(Some(two)));
 /// assert_eq!(model.step(&Some(one), &cas, Some(&Output::Changed(false))), None);
@@ -83,7 +85,12 @@ impl Model for CasRegister {
         self.initial.clone()
     }
 
-    fn step(&self, state: &Option<Bytes>, input: &Input, output: Option<&Output>) -> Option<Option<Bytes>> {
+    fn step(
+        &self,
+        state: &Option<Bytes>,
+        input: &Input,
+        output: Option<&Output>,
+    ) -> Option<Option<Bytes>> {
         match (&input.action, output) {
             (Action::Read, None) => Some(state.clone()),
             (Action::Read, Some(Output::Value(value))) => (value == state).then(|| state.clone()),
@@ -100,7 +107,9 @@ impl Model for CasRegister {
     fn is_read_only(&self, call: Call<'_, Input, Output>) -> bool {
         match &call.input.action {
             Action::Read => true,
-            Action::Cas { expected, value } => call.output == Some(&Output::Changed(false)) || expected.as_ref() == Some(value),
+            Action::Cas { expected, value } => {
+                call.output == Some(&Output::Changed(false)) || expected.as_ref() == Some(value)
+            }
             Action::Write { .. } => false,
         }
     }
@@ -108,7 +117,10 @@ impl Model for CasRegister {
     /// A write hides the writes just before it.
     fn absorbs(&self, later: Call<'_, Input, Output>, earlier: Call<'_, Input, Output>) -> bool {
         let is_write = |call: Call<'_, Input, Output>| {
-            matches!((&call.input.action, call.output), (Action::Write { .. }, None | Some(Output::Done)))
+            matches!(
+                (&call.input.action, call.output),
+                (Action::Write { .. }, None | Some(Output::Done))
+            )
         };
         is_write(later) && is_write(earlier)
     }
@@ -116,13 +128,19 @@ impl Model for CasRegister {
     fn access<'a>(&self, call: Call<'a, Input, Output>) -> Option<Access<'a>> {
         match (&call.input.action, call.output) {
             (Action::Read, Some(Output::Value(value))) => Some(Access::Read(text::seen(value))),
-            (Action::Write { value }, None | Some(Output::Done)) => Some(Access::Write(Value::Bytes(value))),
-            (Action::Cas { expected, value }, None) => {
-                Some(Access::Swap { expected: text::seen(expected), new: Value::Bytes(value), done: None })
+            (Action::Write { value }, None | Some(Output::Done)) => {
+                Some(Access::Write(Value::Bytes(value)))
             }
-            (Action::Cas { expected, value }, Some(Output::Changed(done))) => {
-                Some(Access::Swap { expected: text::seen(expected), new: Value::Bytes(value), done: Some(*done) })
-            }
+            (Action::Cas { expected, value }, None) => Some(Access::Swap {
+                expected: text::seen(expected),
+                new: Value::Bytes(value),
+                done: None,
+            }),
+            (Action::Cas { expected, value }, Some(Output::Changed(done))) => Some(Access::Swap {
+                expected: text::seen(expected),
+                new: Value::Bytes(value),
+                done: Some(*done),
+            }),
             _ => None,
         }
     }
@@ -168,15 +186,29 @@ mod tests {
     fn a_cas_changes_what_it_expects_and_says_so() {
         let [one, two] = [b"1", b"2"].map(|value| Bytes::from_static(value));
         let input = |action| Input { key: Bytes::new(), action };
-        let cas = |expected: Option<&Bytes>| input(Action::Cas { expected: expected.cloned(), value: two.clone() });
+        let cas = |expected: Option<&Bytes>| {
+            input(Action::Cas { expected: expected.cloned(), value: two.clone() })
+        };
         let model = CasRegister::default();
-        let step = |state: Option<&Bytes>, input: &Input, output| model.step(&state.cloned(), input, output);
+        let step = |state: Option<&Bytes>, input: &Input, output| {
+            model.step(&state.cloned(), input, output)
+        };
         assert_eq!(step(None, &cas(None), Some(&Output::Changed(true))), Some(Some(two.clone())));
         assert_eq!(step(Some(&one), &cas(None), Some(&Output::Changed(true))), None);
-        assert_eq!(step(Some(&one), &cas(None), Some(&Output::Changed(false))), Some(Some(one.clone())));
+        assert_eq!(
+            step(Some(&one), &cas(None), Some(&Output::Changed(false))),
+            Some(Some(one.clone()))
+        );
         assert_eq!(step(Some(&one), &cas(Some(&one)), None), Some(Some(two.clone())));
-        assert_eq!(step(Some(&two), &cas(Some(&one)), None), Some(Some(two.clone())), "unknown, and not as expected");
+        assert_eq!(
+            step(Some(&two), &cas(Some(&one)), None),
+            Some(Some(two.clone())),
+            "unknown, and not as expected"
+        );
         assert_eq!(step(None, &cas(None), Some(&Output::Done)), None, "no answer of a cas");
-        assert_eq!(model.describe(&cas(None), Some(&Output::Changed(false))), "cas absent to \"2\" -> false");
+        assert_eq!(
+            model.describe(&cas(None), Some(&Output::Changed(false))),
+            "cas absent to \"2\" -> false"
+        );
     }
 }

@@ -1,7 +1,7 @@
 //! The effect of an operation on a collection, in a form that the checker understands.
 //!
-//! A model of such objects implements [`super::Model::queueing`] or [`super::Model::membership`]. Histories in which
-//! nothing is put in twice can then be judged in polynomial time.
+//! A model of such objects implements [`super::Model::queueing`] or [`super::Model::membership`].
+//! Histories in which nothing is put in twice can then be judged in polynomial time.
 //! Not here: the algorithm (`linearizability::decrease`).
 
 use super::Value;

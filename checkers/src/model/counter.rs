@@ -34,7 +34,8 @@ pub enum Output {
     Sum(i64),
 }
 
-/// The counter. It starts at zero and does not overflow: a sum that does not fit into an `i64` equals no answer.
+/// The counter. It starts at zero and does not overflow: a sum that does not fit into an `i64`
+/// equals no answer.
 ///
 /// ```
 /// use bytes::Bytes;
@@ -110,12 +111,22 @@ mod tests {
     fn sums_are_exact_beyond_what_an_answer_can_say() {
         let input = |action| Input { key: Bytes::new(), action };
         let add = input(Action::Add { amount: i64::MAX });
-        let state = Counter.step(&Counter.init(), &add, Some(&Output::Sum(i64::MAX))).expect("an add is possible");
+        let state = Counter
+            .step(&Counter.init(), &add, Some(&Output::Sum(i64::MAX)))
+            .expect("an add is possible");
         let state = Counter.step(&state, &add, Some(&Output::Done)).expect("an add is possible");
         assert_eq!(state, 2 * i128::from(i64::MAX));
-        assert_eq!(Counter.step(&state, &input(Action::Read), Some(&Output::Sum(-2))), None, "nothing wraps");
+        assert_eq!(
+            Counter.step(&state, &input(Action::Read), Some(&Output::Sum(-2))),
+            None,
+            "nothing wraps"
+        );
         assert_eq!(Counter.step(&state, &input(Action::Read), None), Some(state));
         assert_eq!(Counter.step(&7, &input(Action::Read), Some(&Output::Sum(7))), Some(7));
-        assert_eq!(Counter.step(&7, &input(Action::Read), Some(&Output::Done)), None, "no answer of a read");
+        assert_eq!(
+            Counter.step(&7, &input(Action::Read), Some(&Output::Done)),
+            None,
+            "no answer of a read"
+        );
     }
 }

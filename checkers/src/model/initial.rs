@@ -1,6 +1,7 @@
 //! Objects that are not empty before the first operation.
 //!
-//! Registers have a field for this ([`Register::initial`](super::register::Register)). [`WithInitial`] works for all models.
+//! Registers have a field for this ([`Register::initial`](super::register::Register)).
+//! [`WithInitial`] works for all models.
 //! Not here: the spelling of such states in files (`format::spelling`).
 
 use super::{Access, Call, Membership, Model, Queueing, Use, Value};
@@ -9,7 +10,8 @@ use std::collections::BTreeMap;
 
 /// A model whose objects begin in other states than usual.
 ///
-/// Some algorithms require that a collection is empty at first. They decline all others, so the search decides on them.
+/// Some algorithms require that a collection is empty at first. They decline all others, so the
+/// search decides on them.
 ///
 /// # Example: a store with one key, and a queue that holds something
 ///
@@ -95,11 +97,21 @@ impl<M: Model> Model for WithInitial<M> {
         self.state_of(key).clone()
     }
 
-    fn step(&self, state: &M::State, input: &M::Input, output: Option<&M::Output>) -> Option<M::State> {
+    fn step(
+        &self,
+        state: &M::State,
+        input: &M::Input,
+        output: Option<&M::Output>,
+    ) -> Option<M::State> {
         self.model.step(state, input, output)
     }
 
-    fn advance(&self, state: M::State, input: &M::Input, output: Option<&M::Output>) -> Option<M::State> {
+    fn advance(
+        &self,
+        state: M::State,
+        input: &M::Input,
+        output: Option<&M::Output>,
+    ) -> Option<M::State> {
         self.model.advance(state, input, output)
     }
 
@@ -123,7 +135,11 @@ impl<M: Model> Model for WithInitial<M> {
         self.model.is_read_only(call)
     }
 
-    fn absorbs(&self, later: Call<'_, M::Input, M::Output>, earlier: Call<'_, M::Input, M::Output>) -> bool {
+    fn absorbs(
+        &self,
+        later: Call<'_, M::Input, M::Output>,
+        earlier: Call<'_, M::Input, M::Output>,
+    ) -> bool {
         self.model.absorbs(later, earlier)
     }
 

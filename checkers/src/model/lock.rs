@@ -1,11 +1,13 @@
 //! The model of a lock with fencing tokens: acquire, release.
 //!
-//! Each holder gets a token that is greater than all before. So the resource that the lock protects can distinguish a
-//! late holder from the present one. A second holder is illegal, and so is a token that does not grow. Locks without
-//! tokens are judged too: their tokens are [`Option::None`].
+//! Each holder gets a token that is greater than all before. So the resource that the lock protects
+//! can distinguish a late holder from the present one. A second holder is illegal, and so is a
+//! token that does not grow. Locks without tokens are judged too: their tokens are
+//! [`Option::None`].
 //!
-//! An acquire of unknown outcome may hold the lock with an unknown token, until a release names it. Record the expiry of
-//! a lease as a release of unknown outcome, invoked when the lease could first expire.
+//! An acquire of unknown outcome may hold the lock with an unknown token, until a release names it.
+//! Record the expiry of a lease as a release of unknown outcome, invoked when the lease could first
+//! expire.
 //! Not here: the protected resource, which is an object of its own.
 
 use super::{Call, Model, text};
@@ -43,7 +45,8 @@ pub enum Output {
     Busy,
     /// The lock is free again.
     Released,
-    /// The lock was not held with this token (or not at all, if no token was given), so nothing was done.
+    /// The lock was not held with this token (or not at all, if no token was given), so nothing was
+    /// done.
     NotHeld,
 }
 
@@ -54,7 +57,8 @@ pub enum Holder {
     Nobody,
     /// The client with this token.
     Token(u64),
-    /// A client with an unknown token, which is at least [`State::next`] and none of the refused ones.
+    /// A client with an unknown token, which is at least [`State::next`] and none of the refused
+    /// ones.
     Somebody {
         /// Tokens that were refused since.
         refused: BTreeSet<u64>,
@@ -66,8 +70,8 @@ pub enum Holder {
 pub struct State {
     /// The holder.
     pub holder: Holder,
-    /// The least token that can be given next, or that an unknown holder can have. The type is wider than a token, so
-    /// that there is a number after the last token.
+    /// The least token that can be given next, or that an unknown holder can have. The type is
+    /// wider than a token, so that there is a number after the last token.
     pub next: u128,
 }
 
@@ -78,8 +82,11 @@ impl State {
             (Holder::Nobody, _) => return None,
             (Holder::Token(holder), None) => *holder,
             (Holder::Token(holder), Some(token)) => (*holder == token).then_some(token)?,
-            // Everything that is possible after a greater token is also possible after the least one.
-            (Holder::Somebody { .. }, None) => return Some(Self { holder: Holder::Nobody, next: self.next + 1 }),
+            // Everything that is possible after a greater token is also possible after the least
+            // one.
+            (Holder::Somebody { .. }, None) => {
+                return Some(Self { holder: Holder::Nobody, next: self.next + 1 });
+            }
             (Holder::Somebody { refused }, Some(token)) => {
                 let can_be = u128::from(token) >= self.next && !refused.contains(&token);
                 can_be.then_some(token)?
@@ -88,7 +95,8 @@ impl State {
         Some(Self { holder: Holder::Nobody, next: u128::from(last) + 1 })
     }
 
-    /// Returns the lock after a refused release with this token; `None` if it cannot have been refused.
+    /// Returns the lock after a refused release with this token; `None` if it cannot have been
+    /// refused.
     fn refused(&self, token: Option<u64>) -> Option<Self> {
         match (&self.holder, token) {
             (Holder::Nobody, _) => Some(self.clone()),
@@ -117,10 +125,20 @@ impl State {
 /// use squall_checkers::model::lock::{Action, Input, Lock, Output};
 ///
 /// let input = |action| Input { key: Bytes::new(), action };
-/// let held = Lock.step(&Lock.init(), &input(Action::Acquire), Some(&Output::Acquired(Some(7)))).expect("it is free");
-/// assert_eq!(Lock.step(&held, &input(Action::Acquire), Some(&Output::Acquired(Some(8)))), None, "a second holder");
-/// let free = Lock.step(&held, &input(Action::Release { token: Some(7) }), Some(&Output::Released)).expect("it is held");
-/// assert_eq!(Lock.step(&free, &input(Action::Acquire), Some(&Output::Acquired(Some(7)))), None, "not greater");
+/// let held = Lock.step(&Lock.init(), &input(Action::Acquire), Some(&Output::Acquired(Some(7))))
+///     .expect("it is free");
+/// assert_eq!(
+///     Lock.step(&held, &input(Action::Acquire), Some(&Output::Acquired(Some(8)))),
+///     None,
+///     "a second holder"
+/// );
+/// let free = Lock.step(&held, &input(Action::Release { token: Some(7) }), Some(&Output::Released))
+///     .expect("it is held");
+/// assert_eq!(
+///     Lock.step(&free, &input(Action::Acquire), Some(&Output::Acquired(Some(7)))),
+///     None,
+///     "not greater"
+/// );
 /// ```
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Lock;
@@ -142,17 +160,22 @@ impl Model for Lock {
 
     fn step(&self, state: &State, input: &Input, output: Option<&Output>) -> Option<State> {
         let is_free = state.holder == Holder::Nobody;
-        let somebody = || State { holder: Holder::Somebody { refused: BTreeSet::new() }, next: state.next };
+        let somebody =
+            || State { holder: Holder::Somebody { refused: BTreeSet::new() }, next: state.next };
         match (&input.action, output) {
             (Action::Acquire, None) => Some(if is_free { somebody() } else { state.clone() }),
             (Action::Acquire, Some(Output::Busy)) => (!is_free).then(|| state.clone()),
             (Action::Acquire, Some(Output::Acquired(None))) => is_free.then(somebody),
             (Action::Acquire, Some(Output::Acquired(Some(token)))) => {
                 let next = u128::from(*token) + 1;
-                (is_free && next > state.next).then_some(State { holder: Holder::Token(*token), next })
+                (is_free && next > state.next)
+                    .then_some(State { holder: Holder::Token(*token), next })
             }
-            // A release of unknown outcome that was refused has the same effect as one that never happened.
-            (Action::Release { token }, None) => Some(state.released(*token).unwrap_or_else(|| state.clone())),
+            // A release of unknown outcome that was refused has the same effect as one that never
+            // happened.
+            (Action::Release { token }, None) => {
+                Some(state.released(*token).unwrap_or_else(|| state.clone()))
+            }
             (Action::Release { token }, Some(Output::Released)) => state.released(*token),
             (Action::Release { token }, Some(Output::NotHeld)) => state.refused(*token),
             _ => None,
@@ -182,7 +205,9 @@ impl Model for Lock {
         match &state.holder {
             Holder::Nobody => format!("free, the next token is at least {}", state.next),
             Holder::Token(token) => format!("held with token {token}"),
-            Holder::Somebody { .. } => format!("held with an unknown token, at least {}", state.next),
+            Holder::Somebody { .. } => {
+                format!("held with an unknown token, at least {}", state.next)
+            }
         }
     }
 
@@ -222,9 +247,20 @@ mod tests {
         assert_eq!(run(&[released(2)]), Err(0));
         assert!(run(&[acquired(u64::MAX), released(u64::MAX)]).is_ok());
         assert_eq!(run(&[(ACQUIRE, Some(Output::Busy))]), Err(0));
-        assert!(run(&[acquired(1), (ACQUIRE, Some(Output::Busy)), (release(Some(2)), Some(Output::NotHeld))]).is_ok());
+        assert!(
+            run(&[
+                acquired(1),
+                (ACQUIRE, Some(Output::Busy)),
+                (release(Some(2)), Some(Output::NotHeld))
+            ])
+            .is_ok()
+        );
         assert_eq!(run(&[acquired(1), (release(Some(1)), Some(Output::NotHeld))]), Err(1));
-        assert_eq!(run(&[acquired(1), (release(Some(1)), Some(Output::Busy))]), Err(1), "no answer of a release");
+        assert_eq!(
+            run(&[acquired(1), (release(Some(1)), Some(Output::Busy))]),
+            Err(1),
+            "no answer of a release"
+        );
     }
 
     #[test]
@@ -241,8 +277,16 @@ mod tests {
         assert_eq!(run(&[acquired(3), released(3), unknown.clone(), released(3)]), Err(3));
         let anybody = (release(None), Some(Output::Released));
         assert!(run(&[unknown.clone(), anybody.clone(), acquired(1)]).is_ok());
-        assert_eq!(run(&[unknown.clone(), anybody.clone(), acquired(0)]), Err(2), "the unknown token was at least 0");
-        assert_eq!(run(&[unknown, refused(0), anybody, acquired(1)]), Err(3), "and if not 0 at least 1");
+        assert_eq!(
+            run(&[unknown.clone(), anybody.clone(), acquired(0)]),
+            Err(2),
+            "the unknown token was at least 0"
+        );
+        assert_eq!(
+            run(&[unknown, refused(0), anybody, acquired(1)]),
+            Err(3),
+            "and if not 0 at least 1"
+        );
     }
 
     #[test]

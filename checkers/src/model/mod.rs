@@ -1,8 +1,9 @@
 //! Sequential specifications: the possible answers of an object if operations come one by one.
 //!
 //! Not here: concurrency and real time (`linearizability`).
-//! Read next: [`register`], the simplest model; [`kv`], the one with the most operations; [`nondeterministic`], for
-//! objects that may do one of several things; [`initial`], for objects that do not begin empty.
+//! Read next: [`register`], the simplest model; [`kv`], the one with the most operations;
+//! [`nondeterministic`], for objects that may do one of several things; [`initial`], for objects
+//! that do not begin empty.
 //!
 //! | model | operations |
 //! | --- | --- |
@@ -17,7 +18,8 @@
 //! | [`lock`] | acquire with a fencing token, release |
 //! | [`owned_lock`] | the same, but only the holder may release; reentrant or not |
 //!
-//! Every operation names a key, and each key is judged by itself. A history of a single object may leave the key empty.
+//! Every operation names a key, and each key is judged by itself. A history of a single object may
+//! leave the key empty.
 
 mod access;
 pub mod append_list;
@@ -63,15 +65,17 @@ impl<I, O> Copy for Call<'_, I, O> {}
 pub struct Use<'a, I, O> {
     /// The operation.
     pub call: Call<'a, I, O>,
-    /// The position of its return among the returns of its partition, counted from 1; `u64::MAX` if it never returned.
+    /// The position of its return among the returns of its partition, counted from 1; `u64::MAX` if
+    /// it never returned.
     pub returns: u64,
 }
 
 /// A deterministic object, independent per partition key.
 ///
-/// These methods define the object: `partition_key`, `init`, `step` and, for people, the three `describe` methods. All
-/// others are knowledge that makes the search fast. Their defaults claim nothing and are right for every model. A false
-/// answer makes verdicts wrong, so each method states exactly what it promises.
+/// These methods define the object: `partition_key`, `init`, `step` and, for people, the three
+/// `describe` methods. All others are knowledge that makes the search fast. Their defaults claim
+/// nothing and are right for every model. A false answer makes verdicts wrong, so each method
+/// states exactly what it promises.
 ///
 /// # Example: a model of one's own, a number that only rises
 ///
@@ -131,7 +135,8 @@ pub struct Use<'a, I, O> {
 ///     returned_at: 10 * id + 5,
 /// };
 /// let judge = |answer| {
-///     let history = History::new(vec![raise(1, 7, 7), raise(2, 3, answer)]).expect("it is well-formed");
+///     let history =
+///         History::new(vec![raise(1, 7, 7), raise(2, 3, answer)]).expect("it is well-formed");
 ///     check(&Maximum, &history, Limits::default())
 /// };
 /// assert_eq!(judge(7), Verdict::Ok([((), vec![1, 2])].into()));
@@ -149,26 +154,38 @@ pub trait Model {
     /// Knowledge about the rest of a history, from [`Model::horizon`]; `()` if there is none.
     type Horizon: Default;
 
-    /// Returns the key of the object that an operation is about. It is borrowed if the input holds it, so that millions
-    /// of operations need no copy.
+    /// Returns the key of the object that an operation is about. It is borrowed if the input holds
+    /// it, so that millions of operations need no copy.
     fn partition_key<'a>(&self, input: &'a Self::Input) -> Cow<'a, Self::Key>;
 
     /// Returns the state of an object before any operation.
     fn init(&self) -> Self::State;
 
-    /// Returns the state of the object under this key before any operation, if not all objects begin alike.
+    /// Returns the state of the object under this key before any operation, if not all objects
+    /// begin alike.
     fn init_of(&self, _key: &Self::Key) -> Self::State {
         self.init()
     }
 
-    /// Returns the state after the operation, or `None` if the operation cannot have this answer in this state.
+    /// Returns the state after the operation, or `None` if the operation cannot have this answer in
+    /// this state.
     ///
     /// Without an output every answer is possible, so the result is always `Some`.
-    fn step(&self, state: &Self::State, input: &Self::Input, output: Option<&Self::Output>) -> Option<Self::State>;
+    fn step(
+        &self,
+        state: &Self::State,
+        input: &Self::Input,
+        output: Option<&Self::Output>,
+    ) -> Option<Self::State>;
 
-    /// The same as [`Model::step`], for a state that is no longer needed. Models whose states are expensive to copy can
-    /// avoid the copy here.
-    fn advance(&self, state: Self::State, input: &Self::Input, output: Option<&Self::Output>) -> Option<Self::State> {
+    /// The same as [`Model::step`], for a state that is no longer needed. Models whose states are
+    /// expensive to copy can avoid the copy here.
+    fn advance(
+        &self,
+        state: Self::State,
+        input: &Self::Input,
+        output: Option<&Self::Output>,
+    ) -> Option<Self::State> {
         self.step(&state, input, output)
     }
 
@@ -181,27 +198,32 @@ pub trait Model {
     /// Describes a partition key for people.
     fn describe_key(&self, key: &Self::Key) -> String;
 
-    /// Returns the approximate size of a state in bytes. The checker uses it for its limit on memory.
+    /// Returns the approximate size of a state in bytes. The checker uses it for its limit on
+    /// memory.
     fn state_bytes(&self, _state: &Self::State) -> usize {
         size_of::<Self::State>()
     }
 
     /// Promises that this operation changes nothing, in all states in which it is possible.
     ///
-    /// This is more than "changes nothing in the present state": a put of the value that is already there is not a read,
-    /// because it may matter later.
+    /// This is more than "changes nothing in the present state": a put of the value that is already
+    /// there is not a read, because it may matter later.
     fn is_read_only(&self, _call: Call<'_, Self::Input, Self::Output>) -> bool {
         false
     }
 
-    /// Promises that wherever `later` is possible, `earlier` is possible as well. `later` must then still be possible
-    /// after it, with the same result.
-    fn absorbs(&self, _later: Call<'_, Self::Input, Self::Output>, _earlier: Call<'_, Self::Input, Self::Output>) -> bool {
+    /// Promises that wherever `later` is possible, `earlier` is possible as well. `later` must then
+    /// still be possible after it, with the same result.
+    fn absorbs(
+        &self,
+        _later: Call<'_, Self::Input, Self::Output>,
+        _earlier: Call<'_, Self::Input, Self::Output>,
+    ) -> bool {
         false
     }
 
-    /// Converts the operation to an access to the one value that the object holds; `None` if it has no such form.
-    /// Promises that `step` agrees.
+    /// Converts the operation to an access to the one value that the object holds; `None` if it has
+    /// no such form. Promises that `step` agrees.
     fn access<'a>(&self, _call: Call<'a, Self::Input, Self::Output>) -> Option<Access<'a>> {
         None
     }
@@ -211,29 +233,35 @@ pub trait Model {
         Value::Absent
     }
 
-    /// Returns the value of the object under this key before any access, if not all objects begin alike.
+    /// Returns the value of the object under this key before any access, if not all objects begin
+    /// alike.
     fn initial_value_of(&self, _key: &Self::Key) -> Value<'_> {
         self.initial_value()
     }
 
-    /// Converts a state to the one value that [`Model::access`] uses; `None` if it has no such form.
+    /// Converts a state to the one value that [`Model::access`] uses; `None` if it has no such
+    /// form.
     fn value_of<'a>(&self, _state: &'a Self::State) -> Option<Value<'a>> {
         None
     }
 
-    /// Converts the operation to one on a queue that was empty at first; `None` if it has no such form. Promises that
-    /// `step` agrees.
+    /// Converts the operation to one on a queue that was empty at first; `None` if it has no such
+    /// form. Promises that `step` agrees.
     fn queueing<'a>(&self, _call: Call<'a, Self::Input, Self::Output>) -> Option<Queueing<'a>> {
         None
     }
 
-    /// As [`Model::queueing`], for a queue from which any value may be taken, not only the oldest one.
-    fn queueing_unordered<'a>(&self, _call: Call<'a, Self::Input, Self::Output>) -> Option<Queueing<'a>> {
+    /// As [`Model::queueing`], for a queue from which any value may be taken, not only the oldest
+    /// one.
+    fn queueing_unordered<'a>(
+        &self,
+        _call: Call<'a, Self::Input, Self::Output>,
+    ) -> Option<Queueing<'a>> {
         None
     }
 
-    /// Converts the operation to one on a set that was empty at first; `None` if it has no such form. Promises that
-    /// `step` agrees.
+    /// Converts the operation to one on a set that was empty at first; `None` if it has no such
+    /// form. Promises that `step` agrees.
     fn membership<'a>(&self, _call: Call<'a, Self::Input, Self::Output>) -> Option<Membership<'a>> {
         None
     }
@@ -243,15 +271,16 @@ pub trait Model {
         Self::Horizon::default()
     }
 
-    /// Returns another state, and the return after which the state fades into it. Promises that no operation that returns
-    /// later can distinguish the two, in whatever order these operations come. `None` if the state may always matter. The
-    /// other state must not fade itself.
+    /// Returns another state, and the return after which the state fades into it. Promises that no
+    /// operation that returns later can distinguish the two, in whatever order these operations
+    /// come. `None` if the state may always matter. The other state must not fade itself.
     fn fades(&self, _horizon: &Self::Horizon, _state: &Self::State) -> Option<(u64, Self::State)> {
         None
     }
 
-    /// Returns the first return from which on this operation is inert if its outcome is unknown. Promises that it then
-    /// takes *every* state to one that has faded into the same state, and that all inert operations do so.
+    /// Returns the first return from which on this operation is inert if its outcome is unknown.
+    /// Promises that it then takes *every* state to one that has faded into the same state, and
+    /// that all inert operations do so.
     fn inert_from(&self, _horizon: &Self::Horizon, _input: &Self::Input) -> u64 {
         u64::MAX
     }

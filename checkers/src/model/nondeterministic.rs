@@ -1,7 +1,7 @@
 //! Models of objects that may do one of several things.
 //!
-//! The checker needs a single state after an operation. An object with several possible states is converted to one with a
-//! single state: the set of all possible states.
+//! The checker needs a single state after an operation. An object with several possible states is
+//! converted to one with a single state: the set of all possible states.
 //! Read next: [`super::Model`], for the promises of a model.
 
 use super::Model;
@@ -52,10 +52,12 @@ use std::hash::Hash;
 ///                 bag.sort();
 ///                 vec![bag]
 ///             }
-///             (Ask::Take, Some(Some(taken))) => bag.iter().position(|element| element == taken).map(without).into_iter().collect(),
+///             (Ask::Take, Some(Some(taken))) => bag.iter()
+///                 .position(|element| element == taken).map(without).into_iter().collect(),
 ///             // Nobody knows what was taken, so it may be any.
 ///             (Ask::Take, None) if !bag.is_empty() => (0..bag.len()).map(without).collect(),
-///             (Ask::Take, None | Some(None)) => if bag.is_empty() { vec![vec![]] } else { vec![] },
+///             (Ask::Take, None | Some(None)) =>
+///                 if bag.is_empty() { vec![vec![]] } else { vec![] },
 ///             (Ask::Put(_), Some(Some(_))) => vec![],
 ///         }
 ///     }
@@ -76,7 +78,9 @@ use std::hash::Hash;
 ///     }
 /// }
 ///
-/// let call = |id, input, outcome| Operation { id, client: 1, input, outcome, invoked_at: 2 * id, returned_at: 2 * id + 1 };
+/// let call = |id, input, outcome| Operation {
+///     id, client: 1, input, outcome, invoked_at: 2 * id, returned_at: 2 * id + 1
+/// };
 /// let took = |second| {
 ///     let history = History::new(vec![
 ///         call(1, Ask::Put(1), Outcome::Ok(None)),
@@ -105,10 +109,16 @@ pub trait Nondeterministic {
     /// Returns every possible state of an object before any operation; at least one.
     fn init(&self) -> Vec<Self::State>;
 
-    /// Returns every possible state after the operation, in any order; none if it cannot have this answer in this state.
+    /// Returns every possible state after the operation, in any order; none if it cannot have this
+    /// answer in this state.
     ///
     /// Without an output every answer is possible, so there must be at least one state.
-    fn step(&self, state: &Self::State, input: &Self::Input, output: Option<&Self::Output>) -> Vec<Self::State>;
+    fn step(
+        &self,
+        state: &Self::State,
+        input: &Self::Input,
+        output: Option<&Self::Output>,
+    ) -> Vec<Self::State>;
 
     /// Describes an operation for people, such as `take -> 3`.
     fn describe(&self, input: &Self::Input, output: Option<&Self::Output>) -> String;
@@ -122,8 +132,8 @@ pub trait Nondeterministic {
 
 /// A nondeterministic object as a [`Model`]: its state is the set of all possible states.
 ///
-/// The set grows with the number of possibilities, and unknown outcomes multiply them. If one state can stand for
-/// several, a model of your own is faster, such as [`lock`](super::lock).
+/// The set grows with the number of possibilities, and unknown outcomes multiply them. If one state
+/// can stand for several, a model of your own is faster, such as [`lock`](super::lock).
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Determinized<N>(pub N);
 
@@ -142,8 +152,14 @@ impl<N: Nondeterministic> Model for Determinized<N> {
         self.0.init().into_iter().collect()
     }
 
-    fn step(&self, states: &BTreeSet<N::State>, input: &N::Input, output: Option<&N::Output>) -> Option<BTreeSet<N::State>> {
-        let next: BTreeSet<_> = states.iter().flat_map(|state| self.0.step(state, input, output)).collect();
+    fn step(
+        &self,
+        states: &BTreeSet<N::State>,
+        input: &N::Input,
+        output: Option<&N::Output>,
+    ) -> Option<BTreeSet<N::State>> {
+        let next: BTreeSet<_> =
+            states.iter().flat_map(|state| self.0.step(state, input, output)).collect();
         (!next.is_empty()).then_some(next)
     }
 

@@ -1,11 +1,11 @@
 //! The model of a lock that records its holder: only the holder may release it.
 //!
-//! The holder of a reentrant lock may take it again, and the lock is free after as many releases. Fencing tokens are
-//! judged if the lock returns them: each holder's token is greater than all before, and stays the same while it holds the
-//! lock.
+//! The holder of a reentrant lock may take it again, and the lock is free after as many releases.
+//! Fencing tokens are judged if the lock returns them: each holder's token is greater than all
+//! before, and stays the same while it holds the lock.
 //!
-//! The lock determines what counts as an owner: a client, a session, a thread. Record the expiry of a lease as a release
-//! in the owner's name, of unknown outcome.
+//! The lock determines what counts as an owner: a client, a session, a thread. Record the expiry of
+//! a lease as a release in the owner's name, of unknown outcome.
 //! Not here: locks that every client with the token may release (`lock`).
 
 use super::{Call, Model, text};
@@ -37,7 +37,8 @@ pub enum Action {
 pub enum Output {
     /// The owner holds the lock, with this token; `None` if the lock returns no token.
     Acquired(Option<u64>),
-    /// The lock cannot be taken: another owner holds it, or this one does and may not take it again.
+    /// The lock cannot be taken: another owner holds it, or this one does and may not take it
+    /// again.
     Busy,
     /// The lock was released once.
     Released,
@@ -50,8 +51,8 @@ pub enum Output {
 pub struct State {
     /// The holder; `None` if the lock is free.
     pub holder: Option<Holder>,
-    /// The least token that can be given next, or that a holder with an unknown token can have. The type is wider than a
-    /// token, so that there is a number after the last token.
+    /// The least token that can be given next, or that a holder with an unknown token can have. The
+    /// type is wider than a token, so that there is a number after the last token.
     pub next: u128,
 }
 
@@ -73,14 +74,27 @@ pub struct Holder {
 /// use squall_checkers::model::Model;
 /// use squall_checkers::model::owned_lock::{Action, Input, Output, OwnedLock};
 ///
-/// let input = |owner, action| Input { key: Bytes::new(), owner: Bytes::from_static(owner), action };
+/// let input =
+///     |owner, action| Input { key: Bytes::new(), owner: Bytes::from_static(owner), action };
 /// let lock = OwnedLock::default();
-/// let held = lock.step(&lock.init(), &input(b"a", Action::Acquire), Some(&Output::Acquired(None))).expect("it is free");
-/// assert_eq!(lock.step(&held, &input(b"b", Action::Release), Some(&Output::Released)), None, "it is not theirs");
-/// assert_eq!(lock.step(&held, &input(b"a", Action::Acquire), Some(&Output::Acquired(None))), None, "it has it");
+/// let held = lock.step(&lock.init(), &input(b"a", Action::Acquire), Some(&Output::Acquired(None)))
+///     .expect("it is free");
+/// assert_eq!(
+///     lock.step(&held, &input(b"b", Action::Release), Some(&Output::Released)),
+///     None,
+///     "it is not theirs"
+/// );
+/// assert_eq!(
+///     lock.step(&held, &input(b"a", Action::Acquire), Some(&Output::Acquired(None))),
+///     None,
+///     "it has it"
+/// );
 ///
 /// let lock = OwnedLock::reentrant();
-/// assert!(lock.step(&held, &input(b"a", Action::Acquire), Some(&Output::Acquired(None))).is_some(), "once more");
+/// assert!(
+///     lock.step(&held, &input(b"a", Action::Acquire), Some(&Output::Acquired(None))).is_some(),
+///     "once more"
+/// );
 /// ```
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct OwnedLock {
@@ -136,7 +150,10 @@ impl OwnedLock {
         }
         let holds = holder.holds - 1;
         if 0 < holds {
-            return Some(State { holder: Some(Holder { holds, ..holder.clone() }), next: state.next });
+            return Some(State {
+                holder: Some(Holder { holds, ..holder.clone() }),
+                next: state.next,
+            });
         }
         // Everything that is possible after a greater token is also possible after the least one.
         Some(State { holder: None, next: state.next + u128::from(holder.token.is_none()) })
@@ -190,7 +207,11 @@ impl Model for OwnedLock {
         let times = if *holds == 1 { String::new() } else { format!(" {holds} times") };
         match token {
             Some(token) => format!("held{times} by {} with token {token}", text::quoted(owner)),
-            None => format!("held{times} by {} with an unknown token, at least {}", text::quoted(owner), state.next),
+            None => format!(
+                "held{times} by {} with an unknown token, at least {}",
+                text::quoted(owner),
+                state.next
+            ),
         }
     }
 
@@ -209,7 +230,11 @@ mod tests {
     fn stops_at(lock: OwnedLock, steps: &[Step]) -> Option<usize> {
         let mut state = lock.init();
         for (at, (owner, action, output)) in steps.iter().enumerate() {
-            let input = Input { key: Bytes::new(), owner: Bytes::from_static(owner.as_bytes()), action: *action };
+            let input = Input {
+                key: Bytes::new(),
+                owner: Bytes::from_static(owner.as_bytes()),
+                action: *action,
+            };
             match lock.step(&state, &input, output.as_ref()) {
                 Some(next) => state = next,
                 None => return Some(at),
@@ -241,32 +266,83 @@ mod tests {
         assert_eq!(stops_at(lock, &[untold("a"), released("b")]), Some(1));
         assert_eq!(stops_at(lock, &[released("a")]), Some(0));
         assert_eq!(
-            stops_at(lock, &[untold("a"), busy("b"), ("b", Action::Release, Some(Output::NotHeld)), untold("b")]),
+            stops_at(
+                lock,
+                &[
+                    untold("a"),
+                    busy("b"),
+                    ("b", Action::Release, Some(Output::NotHeld)),
+                    untold("b")
+                ]
+            ),
             Some(3)
         );
-        assert_eq!(stops_at(lock, &[untold("a"), ("a", Action::Release, Some(Output::NotHeld))]), Some(1));
-        assert_eq!(stops_at(lock, &[untold("a"), busy("a"), untold("a")]), Some(2), "not reentrant");
-        assert_eq!(stops_at(lock, &[("a", Action::Acquire, Some(Output::Released))]), Some(0), "no answer of an acquire");
+        assert_eq!(
+            stops_at(lock, &[untold("a"), ("a", Action::Release, Some(Output::NotHeld))]),
+            Some(1)
+        );
+        assert_eq!(
+            stops_at(lock, &[untold("a"), busy("a"), untold("a")]),
+            Some(2),
+            "not reentrant"
+        );
+        assert_eq!(
+            stops_at(lock, &[("a", Action::Acquire, Some(Output::Released))]),
+            Some(0),
+            "no answer of an acquire"
+        );
     }
 
     #[test]
     fn a_reentrant_lock_is_free_after_as_many_releases() {
-        let steps = [untold("a"), untold("a"), released("a"), busy("b"), released("a"), untold("b")];
+        let steps =
+            [untold("a"), untold("a"), released("a"), busy("b"), released("a"), untold("b")];
         assert_eq!(stops_at(OwnedLock::reentrant(), &steps), None);
-        assert_eq!(stops_at(OwnedLock::reentrant(), &[untold("a"), untold("a"), released("a"), untold("b")]), Some(3));
+        assert_eq!(
+            stops_at(
+                OwnedLock::reentrant(),
+                &[untold("a"), untold("a"), released("a"), untold("b")]
+            ),
+            Some(3)
+        );
         assert_eq!(stops_at(OwnedLock::reentrant(), &[untold("a"), busy("a")]), Some(1));
-        assert_eq!(stops_at(OwnedLock::up_to(2), &[untold("a"), untold("a"), busy("a"), untold("a")]), Some(3));
+        assert_eq!(
+            stops_at(OwnedLock::up_to(2), &[untold("a"), untold("a"), busy("a"), untold("a")]),
+            Some(3)
+        );
     }
 
     #[test]
     fn tokens_grow_from_holder_to_holder_and_stay_while_it_is_held() {
         let lock = OwnedLock::reentrant();
-        assert_eq!(stops_at(lock, &[acquired("a", 3), acquired("a", 3), released("a"), released("a"), acquired("a", 4)]), None);
+        assert_eq!(
+            stops_at(
+                lock,
+                &[
+                    acquired("a", 3),
+                    acquired("a", 3),
+                    released("a"),
+                    released("a"),
+                    acquired("a", 4)
+                ]
+            ),
+            None
+        );
         assert_eq!(stops_at(lock, &[acquired("a", 3), acquired("a", 4)]), Some(1));
         assert_eq!(stops_at(lock, &[acquired("a", 3), released("a"), acquired("b", 3)]), Some(2));
         assert_eq!(stops_at(lock, &[acquired("a", u64::MAX), released("a"), untold("b")]), None);
         let maybe = ("a", Action::Acquire, None);
-        assert_eq!(stops_at(lock, &[maybe, acquired("a", 0), released("a"), released("a"), acquired("b", 0)]), Some(4));
-        assert_eq!(stops_at(lock, &[maybe, released("a"), acquired("b", 0)]), Some(2), "the unknown token was at least 0");
+        assert_eq!(
+            stops_at(
+                lock,
+                &[maybe, acquired("a", 0), released("a"), released("a"), acquired("b", 0)]
+            ),
+            Some(4)
+        );
+        assert_eq!(
+            stops_at(lock, &[maybe, released("a"), acquired("b", 0)]),
+            Some(2),
+            "the unknown token was at least 0"
+        );
     }
 }

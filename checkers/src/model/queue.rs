@@ -1,8 +1,9 @@
 //! The model of a queue, first in first out: enqueue and dequeue.
 //!
-//! If a dequeue is answered that there is nothing, that is an observation: the queue is empty. If it is only known that
-//! nothing was taken, it is [`Outcome::Fail`](crate::history::Outcome::Fail). A dequeue of unknown outcome takes the
-//! oldest value, takes nothing from an empty queue, or never happens.
+//! If a dequeue is answered that there is nothing, that is an observation: the queue is empty. If
+//! it is only known that nothing was taken, it is [`Outcome::Fail`](crate::history::Outcome::Fail).
+//! A dequeue of unknown outcome takes the oldest value, takes nothing from an empty queue, or never
+//! happens.
 
 use super::{Call, Model, Queueing, Value, text};
 use bytes::Bytes;
@@ -48,7 +49,8 @@ pub enum Output {
 ///
 /// let input = |action| Input { key: Bytes::new(), action };
 /// let one = Bytes::from_static(b"1");
-/// let state = Queue.step(&Queue.init(), &input(Action::Enqueue { value: one.clone() }), None).expect("it is possible");
+/// let state = Queue.step(&Queue.init(), &input(Action::Enqueue { value: one.clone() }), None)
+///     .expect("it is possible");
 /// let empty = Queue.step(&state, &input(Action::Dequeue), Some(&Output::Dequeued(Some(one))));
 /// assert_eq!(empty, Some(Queue.init()));
 /// assert_eq!(Queue.step(&state, &input(Action::Dequeue), Some(&Output::Dequeued(None))), None);
@@ -71,11 +73,21 @@ impl Model for Queue {
         VecDeque::new()
     }
 
-    fn step(&self, state: &VecDeque<Bytes>, input: &Input, output: Option<&Output>) -> Option<VecDeque<Bytes>> {
+    fn step(
+        &self,
+        state: &VecDeque<Bytes>,
+        input: &Input,
+        output: Option<&Output>,
+    ) -> Option<VecDeque<Bytes>> {
         self.advance(state.clone(), input, output)
     }
 
-    fn advance(&self, mut state: VecDeque<Bytes>, input: &Input, output: Option<&Output>) -> Option<VecDeque<Bytes>> {
+    fn advance(
+        &self,
+        mut state: VecDeque<Bytes>,
+        input: &Input,
+        output: Option<&Output>,
+    ) -> Option<VecDeque<Bytes>> {
         let fits = match (&input.action, output) {
             (Action::Enqueue { value }, None | Some(Output::Done)) => {
                 state.push_back(value.clone());
@@ -92,8 +104,12 @@ impl Model for Queue {
 
     fn queueing<'a>(&self, call: Call<'a, Input, Output>) -> Option<Queueing<'a>> {
         match (&call.input.action, call.output) {
-            (Action::Enqueue { value }, None | Some(Output::Done)) => Some(Queueing::Enqueue(Value::Bytes(value))),
-            (Action::Dequeue, Some(Output::Dequeued(Some(value)))) => Some(Queueing::Dequeue(Value::Bytes(value))),
+            (Action::Enqueue { value }, None | Some(Output::Done)) => {
+                Some(Queueing::Enqueue(Value::Bytes(value)))
+            }
+            (Action::Dequeue, Some(Output::Dequeued(Some(value)))) => {
+                Some(Queueing::Dequeue(Value::Bytes(value)))
+            }
             (Action::Dequeue, Some(Output::Dequeued(None))) => Some(Queueing::Empty),
             (Action::Dequeue, None) => Some(Queueing::DequeueUnknown),
             _ => None,
@@ -111,7 +127,9 @@ impl Model for Queue {
         };
         let answer = output.map(|output| match output {
             Output::Done => None,
-            Output::Dequeued(value) => Some(value.as_ref().map_or_else(|| "empty".to_owned(), text::quoted)),
+            Output::Dequeued(value) => {
+                Some(value.as_ref().map_or_else(|| "empty".to_owned(), text::quoted))
+            }
         });
         text::call(&asked, answer)
     }
@@ -144,8 +162,22 @@ mod tests {
         assert_eq!(dequeue(&state, Some(&one)), Some(VecDeque::from([two.clone()])));
         assert_eq!((dequeue(&state, Some(&two)), dequeue(&state, None)), (None, None));
         assert_eq!(dequeue(&VecDeque::new(), None), Some(VecDeque::new()));
-        assert_eq!(Queue.step(&state, &input(Action::Dequeue), None), Some(VecDeque::from([two])), "unknown, it takes one");
-        assert_eq!(Queue.step(&VecDeque::new(), &input(Action::Dequeue), None), Some(VecDeque::new()));
-        assert_eq!(Queue.step(&state, &input(Action::Enqueue { value: one }), Some(&Output::Dequeued(None))), None);
+        assert_eq!(
+            Queue.step(&state, &input(Action::Dequeue), None),
+            Some(VecDeque::from([two])),
+            "unknown, it takes one"
+        );
+        assert_eq!(
+            Queue.step(&VecDeque::new(), &input(Action::Dequeue), None),
+            Some(VecDeque::new())
+        );
+        assert_eq!(
+            Queue.step(
+                &state,
+                &input(Action::Enqueue { value: one }),
+                Some(&Output::Dequeued(None))
+            ),
+            None
+        );
     }
 }

@@ -1,6 +1,7 @@
 //! The model of a register: read and write.
 //!
-//! Registers with different keys are independent; a history of a single one may leave the key empty.
+//! Registers with different keys are independent; a history of a single one may leave the key
+//! empty.
 //! Not here: compare-and-set (`cas_register`).
 
 use super::{Access, Call, Model, Value, text};
@@ -47,9 +48,13 @@ pub enum Output {
 /// let input = |action| Input { key: Bytes::new(), action };
 /// let five = Bytes::from_static(b"5");
 /// let model = Register::default();
-/// let state = model.step(&model.init(), &input(Action::Write { value: five.clone() }), Some(&Output::Done));
+/// let state = model.step(
+///     &model.init(), &input(Action::Write { value: five.clone() }), Some(&Output::Done)
+/// );
 /// assert_eq!(state, Some(Some(five.clone())));
-/// assert_eq!(model.step(&model.init(), &input(Action::Read), Some(&Output::Value(Some(five)))), None);
+/// assert_eq!(
+///     model.step(&model.init(), &input(Action::Read), Some(&Output::Value(Some(five)))), None
+/// );
 /// ```
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Register {
@@ -72,7 +77,12 @@ impl Model for Register {
         self.initial.clone()
     }
 
-    fn step(&self, state: &Option<Bytes>, input: &Input, output: Option<&Output>) -> Option<Option<Bytes>> {
+    fn step(
+        &self,
+        state: &Option<Bytes>,
+        input: &Input,
+        output: Option<&Output>,
+    ) -> Option<Option<Bytes>> {
         match (&input.action, output) {
             (Action::Read, None) => Some(state.clone()),
             (Action::Read, Some(Output::Value(value))) => (value == state).then(|| state.clone()),
@@ -88,7 +98,10 @@ impl Model for Register {
     /// A write hides the writes just before it.
     fn absorbs(&self, later: Call<'_, Input, Output>, earlier: Call<'_, Input, Output>) -> bool {
         let is_write = |call: Call<'_, Input, Output>| {
-            matches!((&call.input.action, call.output), (Action::Write { .. }, None | Some(Output::Done)))
+            matches!(
+                (&call.input.action, call.output),
+                (Action::Write { .. }, None | Some(Output::Done))
+            )
         };
         is_write(later) && is_write(earlier)
     }
@@ -96,7 +109,9 @@ impl Model for Register {
     fn access<'a>(&self, call: Call<'a, Input, Output>) -> Option<Access<'a>> {
         match (&call.input.action, call.output) {
             (Action::Read, Some(Output::Value(value))) => Some(Access::Read(text::seen(value))),
-            (Action::Write { value }, None | Some(Output::Done)) => Some(Access::Write(Value::Bytes(value))),
+            (Action::Write { value }, None | Some(Output::Done)) => {
+                Some(Access::Write(Value::Bytes(value)))
+            }
             _ => None,
         }
     }
@@ -151,8 +166,15 @@ mod tests {
         let two = Bytes::from_static(b"2");
         let write = input(Action::Write { value: two.clone() });
         assert_eq!(model.step(&one, &write, None), Some(Some(two.clone())));
-        assert_eq!(model.step(&one, &write, Some(&Output::Value(None))), None, "no answer of a write");
+        assert_eq!(
+            model.step(&one, &write, Some(&Output::Value(None))),
+            None,
+            "no answer of a write"
+        );
         assert_eq!(model.describe(&write, None), "write \"2\" -> unknown");
-        assert_eq!(model.describe(&input(Action::Read), Some(&Output::Value(None))), "read -> absent");
+        assert_eq!(
+            model.describe(&input(Action::Read), Some(&Output::Value(None))),
+            "read -> absent"
+        );
     }
 }

@@ -19,12 +19,14 @@ pub struct Input {
 /// An action of a client.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Action {
-    /// Add an element; answered by [`Output::Done`], or by [`Output::Changed`] with whether it is new.
+    /// Add an element; answered by [`Output::Done`], or by [`Output::Changed`] with whether it is
+    /// new.
     Add {
         /// The element.
         element: Bytes,
     },
-    /// Remove an element; answered by [`Output::Done`], or by [`Output::Changed`] with whether it was there.
+    /// Remove an element; answered by [`Output::Done`], or by [`Output::Changed`] with whether it
+    /// was there.
     Remove {
         /// The element.
         element: Bytes,
@@ -81,11 +83,21 @@ impl Model for Set {
         BTreeSet::new()
     }
 
-    fn step(&self, state: &BTreeSet<Bytes>, input: &Input, output: Option<&Output>) -> Option<BTreeSet<Bytes>> {
+    fn step(
+        &self,
+        state: &BTreeSet<Bytes>,
+        input: &Input,
+        output: Option<&Output>,
+    ) -> Option<BTreeSet<Bytes>> {
         self.advance(state.clone(), input, output)
     }
 
-    fn advance(&self, mut state: BTreeSet<Bytes>, input: &Input, output: Option<&Output>) -> Option<BTreeSet<Bytes>> {
+    fn advance(
+        &self,
+        mut state: BTreeSet<Bytes>,
+        input: &Input,
+        output: Option<&Output>,
+    ) -> Option<BTreeSet<Bytes>> {
         let fits = match (&input.action, output) {
             (Action::Add { element }, None | Some(Output::Done | Output::Changed(_))) => {
                 let is_new = state.insert(element.clone());
@@ -96,7 +108,9 @@ impl Model for Set {
                 !matches!(output, Some(Output::Changed(changed)) if *changed != was_there)
             }
             (Action::Contains { .. } | Action::Read, None) => true,
-            (Action::Contains { element }, Some(Output::Contains(contains))) => state.contains(element) == *contains,
+            (Action::Contains { element }, Some(Output::Contains(contains))) => {
+                state.contains(element) == *contains
+            }
             (Action::Read, Some(Output::Elements(elements))) => *elements == state,
             _ => false,
         };
@@ -118,15 +132,16 @@ impl Model for Set {
             (Action::Contains { element }, Some(Output::Contains(answer))) => {
                 Some(Membership::Contains { element: Value::Bytes(element), answer: *answer })
             }
-            (Action::Read, Some(Output::Elements(elements))) => {
-                Some(Membership::All(elements.iter().map(|element| Value::Bytes(element)).collect()))
-            }
+            (Action::Read, Some(Output::Elements(elements))) => Some(Membership::All(
+                elements.iter().map(|element| Value::Bytes(element)).collect(),
+            )),
             _ => None,
         }
     }
 
     fn is_read_only(&self, call: Call<'_, Input, Output>) -> bool {
-        matches!(call.input.action, Action::Contains { .. } | Action::Read) || call.output == Some(&Output::Changed(false))
+        matches!(call.input.action, Action::Contains { .. } | Action::Read)
+            || call.output == Some(&Output::Changed(false))
     }
 
     fn describe(&self, input: &Input, output: Option<&Output>) -> String {
@@ -183,7 +198,12 @@ mod tests {
             (&with, &input(Action::Read), Output::Elements(without.clone()), None),
             (&with, &contains, Output::Done, None),
         ] {
-            assert_eq!(Set.step(before, input, Some(&output)).as_ref(), after, "{}", Set.describe(input, Some(&output)));
+            assert_eq!(
+                Set.step(before, input, Some(&output)).as_ref(),
+                after,
+                "{}",
+                Set.describe(input, Some(&output))
+            );
         }
         assert_eq!(Set.step(&with, &remove, None), Some(without));
     }

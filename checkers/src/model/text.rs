@@ -19,7 +19,8 @@ pub(super) fn list<'a>(values: impl IntoIterator<Item = &'a Bytes>) -> String {
     format!("[{}]", values.join(", "))
 }
 
-/// Formats a call and its answer. `Some(None)` is an answer without information, such as that of a write.
+/// Formats a call and its answer. `Some(None)` is an answer without information, such as that of a
+/// write.
 pub(super) fn call(asked: &str, answer: Option<Option<String>>) -> String {
     match answer {
         None => format!("{asked} -> unknown"),

@@ -1,8 +1,10 @@
-//! The model of a queue that keeps no order: every value that was put in comes out at most once, in any order.
+//! The model of a queue that keeps no order: every value that was put in comes out at most once, in
+//! any order.
 //!
-//! The operations are those of [`queue`](super::queue). As there, a dequeue that finds nothing means that the queue is
-//! empty. A dequeue of unknown outcome takes any value that is there. It is unknown which one, so the model does not
-//! choose: the state counts such dequeues, and keeps the values that were there when each of them happened.
+//! The operations are those of [`queue`](super::queue). As there, a dequeue that finds nothing
+//! means that the queue is empty. A dequeue of unknown outcome takes any value that is there. It is
+//! unknown which one, so the model does not choose: the state counts such dequeues, and keeps the
+//! values that were there when each of them happened.
 //! Not here: queues that are first in, first out (`queue`).
 
 use super::queue::Queue;
@@ -13,8 +15,9 @@ use std::borrow::Cow;
 
 /// The values in the queue, as far as they are known.
 ///
-/// Between two layers, a dequeue took an unknown value from one of the earlier layers. The first layers always hold more
-/// values than were taken from them. Otherwise all their values are gone, and the layers are dropped.
+/// Between two layers, a dequeue took an unknown value from one of the earlier layers. The first
+/// layers always hold more values than were taken from them. Otherwise all their values are gone,
+/// and the layers are dropped.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct State {
     /// Each layer is in ascending order; there is at least one.
@@ -48,10 +51,14 @@ impl State {
 
     /// Removes this value; `false` if it is not there.
     fn take(&mut self, value: &Bytes) -> bool {
-        // Of equal values the newest one is removed. A dequeue that may have taken it may have taken the others as well.
+        // Of equal values the newest one is removed. A dequeue that may have taken it may have
+        // taken the others as well.
         let layers = &mut self.layers;
         let place_in = |layer: &Vec<Bytes>| layer.binary_search(value).ok();
-        let mut places = layers.iter().enumerate().filter_map(|(number, layer)| Some((number, place_in(layer)?)));
+        let mut places = layers
+            .iter()
+            .enumerate()
+            .filter_map(|(number, layer)| Some((number, place_in(layer)?)));
         let Some((number, place)) = places.next_back() else { return false };
         layers[number].remove(place);
         self.settle();
@@ -88,7 +95,8 @@ impl State {
 /// let dequeue = Input { key: Bytes::new(), action: Action::Dequeue };
 /// let state = ["1", "2"].map(Bytes::from).into_iter().collect();
 /// let dequeued = |value: &'static str| Output::Dequeued(Some(Bytes::from(value)));
-/// let state = UnorderedQueue.step(&state, &dequeue, Some(&dequeued("2"))).expect("any of them may be first");
+/// let state = UnorderedQueue.step(&state, &dequeue, Some(&dequeued("2")))
+///     .expect("any of them may be first");
 /// assert_eq!(UnorderedQueue.step(&state, &dequeue, Some(&dequeued("2"))), None, "it is gone");
 /// ```
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -155,7 +163,10 @@ impl Model for UnorderedQueue {
     }
 
     fn state_bytes(&self, state: &State) -> usize {
-        let layers = state.layers.iter().map(|layer| size_of::<Vec<Bytes>>() + layer.len() * size_of::<Bytes>());
+        let layers = state
+            .layers
+            .iter()
+            .map(|layer| size_of::<Vec<Bytes>>() + layer.len() * size_of::<Bytes>());
         size_of::<State>() + layers.sum::<usize>()
     }
 }
@@ -164,8 +175,8 @@ impl Model for UnorderedQueue {
 mod tests {
     use super::*;
 
-    /// Returns the state after these steps: a value is put in, `-` takes a value out, `?` takes out an unknown one, `0`
-    /// finds nothing.
+    /// Returns the state after these steps: a value is put in, `-` takes a value out, `?` takes out
+    /// an unknown one, `0` finds nothing.
     fn after(steps: &str) -> Option<State> {
         steps.split(' ').try_fold(State::default(), |state, step| {
             let value = |value: &str| Bytes::copy_from_slice(value.as_bytes());
@@ -199,6 +210,9 @@ mod tests {
         assert!(after("a b ? a -a -b").is_some(), "the new one is there, or the old one");
         assert_eq!(after("? a -a"), Some(State::default()), "there was nothing to take");
         let state = after("a b ? c").expect("it is possible");
-        assert_eq!(UnorderedQueue.describe_state(&state), "[\"a\", \"b\", \"c\"] without 1 of them");
+        assert_eq!(
+            UnorderedQueue.describe_state(&state),
+            "[\"a\", \"b\", \"c\"] without 1 of them"
+        );
     }
 }

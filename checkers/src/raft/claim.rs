@@ -1,13 +1,16 @@
 //! The neutral vocabulary for messages: the claims of a node, in plain integers.
 //!
-//! An observer need not report them. Claims change nothing in the checker, so a stream without them is judged as before.
-//! Not here: the events inside of a node ([`super::Observation`]). Read next: `honesty`, which judges them.
+//! An observer need not report them. Claims change nothing in the checker, so a stream without them
+//! is judged as before.
+//! Not here: the events inside of a node ([`super::Observation`]). Read next: `honesty`, which
+//! judges them.
 
 use std::fmt;
 
 /// A claim that a node makes when it sends a message, refuses one, or answers a client.
 ///
-/// Report it when it leaves the node, after everything that the node did before. New kinds may be added.
+/// Report it when it leaves the node, after everything that the node did before. New kinds may be
+/// added.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Claim {
@@ -30,7 +33,8 @@ pub enum Claim {
         to: u64,
         /// The leader's term.
         term: u64,
-        /// The index up to which the receiver may commit. Its entry there must be that of the leader.
+        /// The index up to which the receiver may commit. Its entry there must be that of the
+        /// leader.
         commit: u64,
     },
     /// A node asks whether it would get a vote. It has not campaigned yet.
@@ -92,7 +96,8 @@ pub enum Claim {
         /// The index of this entry; 0 if there is none.
         hint_index: u64,
     },
-    /// A node has handled a message and not refused it. Report it after everything that the message led to.
+    /// A node has handled a message and not refused it. Report it after everything that the message
+    /// led to.
     Handled {
         /// The receiver.
         node: u64,
@@ -122,8 +127,9 @@ pub enum Claim {
         node: u64,
         /// The last entry that the answer reflects.
         applied: u64,
-        /// The last entry that the answer must reflect. For a linearizable read it is the last one that any node had
-        /// committed when this node took the read ([`last_committed`](super::RaftChecker::last_committed)). 0 if there is none.
+        /// The last entry that the answer must reflect. For a linearizable read it is the last one
+        /// that any node had committed when this node took the read
+        /// ([`last_committed`](super::RaftChecker::last_committed)). 0 if there is none.
         due: u64,
     },
 }
@@ -136,7 +142,8 @@ pub enum Refusal {
     Impossible,
     /// It contradicts entries that the receiver has committed.
     ContradictsCommitted,
-    /// Only the leader of its term can have a use for it, and the receiver says that it is not this leader or never asked.
+    /// Only the leader of its term can have a use for it, and the receiver says that it is not this
+    /// leader or never asked.
     ForTheLeader,
 }
 
@@ -174,25 +181,45 @@ impl fmt::Display for Claim {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
             Self::Append { node, to, term, commit } => {
-                write!(f, "node {node} sent an append of term {term} to node {to}, with commit index {commit}")
+                write!(
+                    f,
+                    "node {node} sent an append of term {term} to node {to}, with commit index \
+                     {commit}"
+                )
             }
             Self::Heartbeat { node, to, term, commit } => {
-                write!(f, "node {node} sent a heartbeat of term {term} to node {to}, with commit index {commit}")
+                write!(
+                    f,
+                    "node {node} sent a heartbeat of term {term} to node {to}, with commit index \
+                     {commit}"
+                )
             }
             Self::PreVoteRequest { node, to, last_term, last_index } => {
-                write!(f, "node {node} asked node {to} for a pre-vote, with a log up to index {last_index} of term {last_term}")
+                write!(
+                    f,
+                    "node {node} asked node {to} for a pre-vote, with a log up to index \
+                     {last_index} of term {last_term}"
+                )
             }
             Self::VoteRequest { node, to, term, last_term, last_index } => write!(
                 f,
-                "node {node} asked node {to} for its vote in term {term}, with a log up to index {last_index} of term {last_term}"
+                "node {node} asked node {to} for its vote in term {term}, with a log up to index \
+                 {last_index} of term {last_term}"
             ),
-            Self::VoteGranted { node, to, term } => write!(f, "node {node} told node {to} that it has its vote in term {term}"),
+            Self::VoteGranted { node, to, term } => {
+                write!(f, "node {node} told node {to} that it has its vote in term {term}")
+            }
             Self::LogsMatch { node, to, term, index } => {
-                write!(f, "node {node} told node {to} in term {term} that their logs are equal up to index {index}")
+                write!(
+                    f,
+                    "node {node} told node {to} in term {term} that their logs are equal up to \
+                     index {index}"
+                )
             }
             Self::LogsDiffer { node, to, term, index, hint_term, hint_index } => write!(
                 f,
-                "node {node} told node {to} in term {term} that their logs differ at index {index}, with the hint index {hint_index} of term {hint_term}"
+                "node {node} told node {to} in term {term} that their logs differ at index \
+                 {index}, with the hint index {hint_index} of term {hint_term}"
             ),
             Self::Handled { node, from, term, what } => {
                 write!(f, "node {node} handled `{what}` of term {term} from node {from}")
@@ -204,7 +231,11 @@ impl fmt::Display for Claim {
                 write!(f, "node {node} answered a client from its state after index {applied}")
             }
             Self::Answered { node, applied, due } => {
-                write!(f, "node {node} answered a read from its state after index {applied}, where index {due} was due")
+                write!(
+                    f,
+                    "node {node} answered a read from its state after index {applied}, where index \
+                     {due} was due"
+                )
             }
         }
     }

@@ -1,8 +1,8 @@
 //! Election safety (paper, §5.2): one leader per term, one vote per node and term, across
 //! crashes.
 //!
-//! A vote binds a node once it has left the node. A vote that was only decided may be forgotten in a crash, and decided
-//! differently afterwards. Within one boot it binds as well.
+//! A vote binds a node once it has left the node. A vote that was only decided may be forgotten in
+//! a crash, and decided differently afterwards. Within one boot it binds as well.
 
 use super::mirror::{Ballot, Mirror, Sighting};
 use super::observation::{Observation, Role};
@@ -52,7 +52,11 @@ impl Elections {
     fn judge(&self, mirror: &Mirror, vote: Ballot) -> Verdict {
         let decided = mirror.ballot.filter(|decided| decided.term == vote.term);
         let sent = self.sent.get(&(mirror.id, mirror.life, vote.term)).copied();
-        match [sent, decided].into_iter().flatten().find(|earlier| earlier.candidate != vote.candidate) {
+        match [sent, decided]
+            .into_iter()
+            .flatten()
+            .find(|earlier| earlier.candidate != vote.candidate)
+        {
             Some(earlier) => Err(second_vote(mirror.id, earlier, vote.candidate)),
             None => Ok(()),
         }
@@ -61,7 +65,8 @@ impl Elections {
 
 #[cold]
 fn second_leader(term: u64, first: Sighting, second: Sighting) -> Box<Violation> {
-    let message = format!("nodes {} and {} both became leader in term {term}", first.node, second.node);
+    let message =
+        format!("nodes {} and {} both became leader in term {term}", first.node, second.node);
     let became = Observation::Role { node: first.node, term, role: Role::Leader };
     Violation::new(Property::ElectionSafety, message).because([first.says(became)])
 }
@@ -69,7 +74,10 @@ fn second_leader(term: u64, first: Sighting, second: Sighting) -> Box<Violation>
 #[cold]
 fn second_vote(node: u64, earlier: Ballot, candidate: u64) -> Box<Violation> {
     let Ballot { term, candidate: first, by, .. } = earlier;
-    let message = format!("node {node} voted for node {candidate} in term {term}, in which it had voted for node {first}");
+    let message = format!(
+        "node {node} voted for node {candidate} in term {term}, in which it had voted for node \
+         {first}"
+    );
     let voted = Observation::Vote { node, term, candidate: first };
     Violation::new(Property::ElectionSafety, message).because([by.says(voted)])
 }

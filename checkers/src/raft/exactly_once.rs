@@ -1,5 +1,5 @@
-//! Exactly once: a command of a session takes effect at only one index, on all nodes together. Applying that index again,
-//! after a restart or on another node, does not count as a second time.
+//! Exactly once: a command of a session takes effect at only one index, on all nodes together.
+//! Applying that index again, after a restart or on another node, does not count as a second time.
 
 use std::collections::BTreeMap;
 
@@ -22,7 +22,13 @@ pub(super) struct Effects {
 
 impl Effects {
     #[inline]
-    pub(super) fn record(&mut self, session: u64, sequence: u64, index: u64, by: Sighting) -> Verdict {
+    pub(super) fn record(
+        &mut self,
+        session: u64,
+        sequence: u64,
+        index: u64,
+        by: Sighting,
+    ) -> Verdict {
         let effects = self.sessions.entry(session).or_default();
         match effects.get(sequence) {
             Some(first) if first.index == index => Ok(()),
@@ -38,9 +44,11 @@ impl Effects {
 #[cold]
 fn twice(session: u64, sequence: u64, first: Effect, second: Effect) -> Box<Violation> {
     let message = format!(
-        "command {sequence} of session {session} took effect twice: at index {} on node {} and at index {} on node {}",
+        "command {sequence} of session {session} took effect twice: at index {} on node {} and at \
+         index {} on node {}",
         first.index, first.by.node, second.index, second.by.node
     );
-    let applied = Observation::SessionApply { node: first.by.node, index: first.index, session, sequence };
+    let applied =
+        Observation::SessionApply { node: first.by.node, index: first.index, session, sequence };
     Violation::new(Property::ExactlyOnce, message).because([first.by.says(applied)])
 }

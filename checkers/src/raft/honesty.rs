@@ -1,6 +1,8 @@
-//! Honesty: what a node tells others and its clients agrees with its own state and with that of the others.
+//! Honesty: what a node tells others and its clients agrees with its own state and with that of the
+//! others.
 //!
-//! Causes show here. A false claim often does no harm, because its receiver defends itself or its sender tries again.
+//! Causes show here. A false claim often does no harm, because its receiver defends itself or its
+//! sender tries again.
 //!
 //! | claim | what must hold | property |
 //! | --- | --- | --- |
@@ -15,11 +17,13 @@
 //! | refusal | some member may send the message to this node | liveness, leader completeness |
 //! | answer | the node has applied as much as it says, and as much as was due | monotone, linearizability |
 //!
-//! Each check is a rule by which Raft keeps the property in the last column, so a false claim counts as its violation.
-//! A leader that is refused, that searches where nothing is missing, or that does not hear of a later term, makes no progress.
+//! Each check is a rule by which Raft keeps the property in the last column, so a false claim
+//! counts as its violation. A leader that is refused, that searches where nothing is missing, or
+//! that does not hear of a later term, makes no progress.
 //!
-//! Nothing is judged that the checker does not know: logs from before the first observation, damaged logs, and nodes that
-//! have moved on to another term since. Not here: whether promises are durable ([`super::durability`]).
+//! Nothing is judged that the checker does not know: logs from before the first observation,
+//! damaged logs, and nodes that have moved on to another term since. Not here: whether promises are
+//! durable ([`super::durability`]).
 
 use super::RaftChecker;
 use super::claim::{Claim, Refusal};
@@ -41,7 +45,8 @@ impl RaftChecker {
         self.mirror(node).map_or(0, |mirror| mirror.applied)
     }
 
-    /// Judges a claim. It changes nothing, and its cost does not depend on the number of earlier observations.
+    /// Judges a claim. It changes nothing, and its cost does not depend on the number of earlier
+    /// observations.
     ///
     /// # Example: a leader lets a follower commit an entry that it never acknowledged
     ///
@@ -96,14 +101,17 @@ impl RaftChecker {
             Claim::Append { term, commit, .. } => mirror.judge_leading(term, commit),
             Claim::Heartbeat { to, term, commit, .. } => {
                 mirror.judge_leading(term, commit)?;
-                self.mirror(to).map_or(Ok(()), |receiver| judge_heartbeat(mirror, receiver, term, commit))
+                self.mirror(to)
+                    .map_or(Ok(()), |receiver| judge_heartbeat(mirror, receiver, term, commit))
             }
             Claim::PreVoteRequest { last_term, last_index, .. } => {
                 judge_end(mirror, mirror.log.end(), LogEnd { term: last_term, index: last_index })
             }
-            Claim::VoteRequest { term, last_term, last_index, .. } => {
-                judge_end(mirror, mirror.stood_with(term), LogEnd { term: last_term, index: last_index })
-            }
+            Claim::VoteRequest { term, last_term, last_index, .. } => judge_end(
+                mirror,
+                mirror.stood_with(term),
+                LogEnd { term: last_term, index: last_index },
+            ),
             Claim::VoteGranted { to, term, .. } => {
                 self.mirror(to).map_or(Ok(()), |candidate| judge_vote(mirror, candidate, term))
             }
@@ -113,7 +121,8 @@ impl RaftChecker {
             },
             Claim::LogsDiffer { to, term, index, hint_term, hint_index, .. } => {
                 judge_hint(mirror, LogEnd { term: hint_term, index: hint_index })?;
-                self.leader(to, term).map_or(Ok(()), |leader| judge_difference(mirror, leader, index))
+                self.leader(to, term)
+                    .map_or(Ok(()), |leader| judge_difference(mirror, leader, index))
             }
             Claim::Handled { from, term, .. } => {
                 if mirror.term >= term {
@@ -122,7 +131,9 @@ impl RaftChecker {
                     Err(mirror.stays_behind(from, term))
                 }
             }
-            Claim::Refused { from, term, what, why, .. } => judge_refusal(mirror, from, term, what, why),
+            Claim::Refused { from, term, what, why, .. } => {
+                judge_refusal(mirror, from, term, what, why)
+            }
             Claim::Answered { applied, due, .. } => mirror.judge_answer(applied, due),
         }
     }
@@ -145,30 +156,46 @@ impl Mirror {
 
     #[inline]
     fn judge_answer(&self, applied: u64, due: u64) -> Verdict {
-        if applied <= self.applied && applied >= due { Ok(()) } else { Err(self.answered_wrongly(applied, due)) }
+        if applied <= self.applied && applied >= due {
+            Ok(())
+        } else {
+            Err(self.answered_wrongly(applied, due))
+        }
     }
 
     #[cold]
     fn leads_not(&self, term: u64) -> Box<Violation> {
         let (node, known) = (self.id, self.term);
-        let message = format!("node {node} sends a message as leader of term {term}, which it does not lead");
-        let led = self.leads.map(|(term, elected)| elected.says(Observation::Role { node, term, role: Role::Leader }));
-        let adopted = (known > 0).then(|| self.term_at.says(Observation::Term { node, term: known }));
+        let message =
+            format!("node {node} sends a message as leader of term {term}, which it does not lead");
+        let led = self.leads.map(|(term, elected)| {
+            elected.says(Observation::Role { node, term, role: Role::Leader })
+        });
+        let adopted =
+            (known > 0).then(|| self.term_at.says(Observation::Term { node, term: known }));
         Violation::new(Property::ElectionSafety, message).because(led.or(adopted))
     }
 
     #[cold]
     fn committed_less(&self, commit: u64) -> Box<Violation> {
         let (node, own) = (self.id, self.commit);
-        let message = format!("node {node} says that it has committed up to index {commit}, and has committed up to index {own}");
-        Violation::new(Property::Monotone, message).because((own > 0).then(|| self.commit_evidence()))
+        let message = format!(
+            "node {node} says that it has committed up to index {commit}, and has committed up to \
+             index {own}"
+        );
+        Violation::new(Property::Monotone, message)
+            .because((own > 0).then(|| self.commit_evidence()))
     }
 
     #[cold]
     fn stays_behind(&self, from: u64, term: u64) -> Box<Violation> {
         let (node, known) = (self.id, self.term);
-        let message = format!("node {node} has taken a message of term {term} from node {from}, and stays in term {known}");
-        let adopted = (known > 0).then(|| self.term_at.says(Observation::Term { node, term: known }));
+        let message = format!(
+            "node {node} has taken a message of term {term} from node {from}, and stays in term \
+             {known}"
+        );
+        let adopted =
+            (known > 0).then(|| self.term_at.says(Observation::Term { node, term: known }));
         Violation::new(Property::Liveness, message).because(adopted)
     }
 
@@ -176,11 +203,15 @@ impl Mirror {
     fn answered_wrongly(&self, applied: u64, due: u64) -> Box<Violation> {
         let (node, own) = (self.id, self.applied);
         let (property, message) = if applied > own {
-            let message = format!("node {node} answers from its state after index {applied}, and has applied index {own} only");
+            let message = format!(
+                "node {node} answers from its state after index {applied}, and has applied index \
+                 {own} only"
+            );
             (Property::Monotone, message)
         } else {
             let message = format!(
-                "node {node} answers a read from its state after index {applied}, and index {due} was committed when it took the read"
+                "node {node} answers a read from its state after index {applied}, and index {due} \
+                 was committed when it took the read"
             );
             (Property::Linearizability, message)
         };
@@ -188,20 +219,32 @@ impl Mirror {
     }
 }
 
-/// The receiver keeps what it acknowledged in this term, because that is durable. So the leader cannot know more than it said.
-/// After an acknowledgement in a later term, the last one in this term is not known any more.
+/// The receiver keeps what it acknowledged in this term, because that is durable. So the leader
+/// cannot know more than it said. After an acknowledgement in a later term, the last one in this
+/// term is not known any more.
 #[inline]
 fn judge_heartbeat(leader: &Mirror, receiver: &Mirror, term: u64, commit: u64) -> Verdict {
     let (in_term, index) = receiver.acked;
     let acked = if in_term == term { index } else { 0 };
-    if commit <= acked || in_term > term { Ok(()) } else { Err(not_acknowledged(leader, receiver, term, commit, acked)) }
+    if commit <= acked || in_term > term {
+        Ok(())
+    } else {
+        Err(not_acknowledged(leader, receiver, term, commit, acked))
+    }
 }
 
 #[cold]
-fn not_acknowledged(leader: &Mirror, receiver: &Mirror, term: u64, commit: u64, acked: u64) -> Box<Violation> {
+fn not_acknowledged(
+    leader: &Mirror,
+    receiver: &Mirror,
+    term: u64,
+    commit: u64,
+    acked: u64,
+) -> Box<Violation> {
     let (node, to) = (leader.id, receiver.id);
     let message = format!(
-        "node {node} lets node {to} commit up to index {commit} in term {term}, in which node {to} has acknowledged index {acked} only"
+        "node {node} lets node {to} commit up to index {commit} in term {term}, in which node {to} \
+         has acknowledged index {acked} only"
     );
     let last = receiver.last_ack.map(|(by, what)| by.says(what));
     Violation::new(Property::StateMachineSafety, message).because(last)
@@ -211,7 +254,10 @@ fn not_acknowledged(leader: &Mirror, receiver: &Mirror, term: u64, commit: u64, 
 fn judge_end(mirror: &Mirror, own: Option<LogEnd>, said: LogEnd) -> Verdict {
     match own {
         Some(own) if own != said => {
-            let message = format!("node {} asks for votes with a log that ends at {said}, and its log ended at {own}", mirror.id);
+            let message = format!(
+                "node {} asks for votes with a log that ends at {said}, and its log ended at {own}",
+                mirror.id
+            );
             let last = mirror.log.slot(own.index).map(|slot| slot.evidence(own.index));
             Err(Violation::new(Property::LeaderCompleteness, message).because(last))
         }
@@ -222,11 +268,13 @@ fn judge_end(mirror: &Mirror, own: Option<LogEnd>, said: LogEnd) -> Verdict {
 fn judge_vote(voter: &Mirror, candidate: &Mirror, term: u64) -> Verdict {
     let (node, to) = (voter.id, candidate.id);
     let ballot = voter.ballot.filter(|ballot| ballot.term == term && ballot.candidate == to);
-    let ends = ballot.and_then(|ballot| Some((ballot.by, ballot.log_end?, candidate.stood_with(term)?)));
+    let ends =
+        ballot.and_then(|ballot| Some((ballot.by, ballot.log_end?, candidate.stood_with(term)?)));
     match ends {
         Some((by, own, theirs)) if own > theirs => {
             let message = format!(
-                "node {node} votes for node {to} in term {term}, whose log ends at {theirs}, and its own log reached {own} already"
+                "node {node} votes for node {to} in term {term}, whose log ends at {theirs}, and \
+                 its own log reached {own} already"
             );
             let voted = by.says(Observation::Vote { node, term, candidate: to });
             Err(Violation::new(Property::LeaderCompleteness, message).because([voted]))
@@ -251,13 +299,15 @@ fn matches_not(mirror: &Mirror, leader: &Mirror, index: u64) -> Box<Violation> {
         None => format!("no entry, as its log ends at index {}", of.log.last_index()),
     };
     let message = format!(
-        "node {} says that its log equals that of the leader node {} up to index {index}, where it has {} and the leader {}",
+        "node {} says that its log equals that of the leader node {} up to index {index}, where it \
+         has {} and the leader {}",
         mirror.id,
         leader.id,
         held(mirror),
         held(leader)
     );
-    let entries = [mirror, leader].into_iter().filter_map(|of| Some(of.log.slot(index)?.evidence(index)));
+    let entries =
+        [mirror, leader].into_iter().filter_map(|of| Some(of.log.slot(index)?.evidence(index)));
     Violation::new(Property::AcknowledgedDurable, message).because(entries)
 }
 
@@ -265,7 +315,8 @@ fn judge_hint(mirror: &Mirror, hint: LogEnd) -> Verdict {
     if mirror.log.may_have(hint) {
         return Ok(());
     }
-    let message = format!("node {} names {hint} as an entry of its log, and has no such entry", mirror.id);
+    let message =
+        format!("node {} names {hint} as an entry of its log, and has no such entry", mirror.id);
     let held = mirror.log.slot(hint.index).map(|slot| slot.evidence(hint.index));
     Err(Violation::new(Property::Liveness, message).because(held))
 }
@@ -275,25 +326,33 @@ fn judge_difference(mirror: &Mirror, leader: &Mirror, index: u64) -> Verdict {
         return Ok(());
     }
     let (node, to) = (mirror.id, leader.id);
-    let message =
-        format!("node {node} says that its log differs from that of the leader node {to} at index {index}, and they are equal");
+    let message = format!(
+        "node {node} says that its log differs from that of the leader node {to} at index {index}, \
+         and they are equal"
+    );
     let entry = mirror.log.slot(index).map(|slot| slot.evidence(index));
     Err(Violation::new(Property::Liveness, message).because(entry))
 }
 
-/// Judges a refusal. A leader that gave up its term is still answered and still gets forwarded commands. It may refuse them.
+/// Judges a refusal. A leader that gave up its term is still answered and still gets forwarded
+/// commands. It may refuse them.
 #[cold]
 fn judge_refusal(mirror: &Mirror, from: u64, term: u64, what: &str, why: Refusal) -> Verdict {
     let node = mirror.id;
     let (property, reason) = match why {
         Refusal::Impossible => (Property::Liveness, "as one that no member may send".to_owned()),
-        Refusal::ContradictsCommitted => {
-            (Property::LeaderCompleteness, format!("because it contradicts what is committed up to index {}", mirror.commit))
+        Refusal::ContradictsCommitted => (
+            Property::LeaderCompleteness,
+            format!("because it contradicts what is committed up to index {}", mirror.commit),
+        ),
+        Refusal::ForTheLeader if mirror.leads_in(term) => {
+            (Property::Liveness, "though it leads this term".to_owned())
         }
-        Refusal::ForTheLeader if mirror.leads_in(term) => (Property::Liveness, "though it leads this term".to_owned()),
         Refusal::ForTheLeader => return Ok(()),
     };
     let message = format!("node {node} refuses `{what}` of term {term} from node {from}, {reason}");
-    let elected = mirror.leads_now().map(|(term, by)| by.says(Observation::Role { node, term, role: Role::Leader }));
+    let elected = mirror
+        .leads_now()
+        .map(|(term, by)| by.says(Observation::Role { node, term, role: Role::Leader }));
     Err(Violation::new(property, message).because(elected))
 }

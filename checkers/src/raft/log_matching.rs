@@ -1,7 +1,8 @@
-//! Log matching (paper, §5.3): entries with the same index and term have the same log before them, on all nodes and at all times.
+//! Log matching (paper, §5.3): entries with the same index and term have the same log before them,
+//! on all nodes and at all times.
 //!
-//! The ledger stores every entry that any node ever appended, with the hash of the log before it. So a recovered log can
-//! be identified by its last hash alone.
+//! The ledger stores every entry that any node ever appended, with the hash of the log before it.
+//! So a recovered log can be identified by its last hash alone.
 
 use super::mirror::{Mirror, Slot};
 use super::shared::{ByIndex, SharedMap};
@@ -47,7 +48,8 @@ impl Ledger {
 
     /// Finds the entry at an index at which a log has this hash.
     pub(super) fn find(&self, index: u64, hash: u64) -> Option<&Written> {
-        let others = || self.others.range((index, 0)..=(index, u64::MAX)).map(|(_, written)| written);
+        let others =
+            || self.others.range((index, 0)..=(index, u64::MAX)).map(|(_, written)| written);
         self.first.get(index).into_iter().chain(others()).find(|written| written.slot.hash == hash)
     }
 }
@@ -55,7 +57,8 @@ impl Ledger {
 #[cold]
 fn differs(index: u64, known: Slot, new: Slot) -> Box<Violation> {
     let message = format!(
-        "the logs of nodes {} and {} both have an entry of term {} at index {index}, but differ up to it: hash {:016x} and {:016x}",
+        "the logs of nodes {} and {} both have an entry of term {} at index {index}, but differ up \
+         to it: hash {:016x} and {:016x}",
         known.by.node, new.by.node, new.term, known.hash, new.hash
     );
     Violation::new(Property::LogMatching, message).because([known.evidence(index)])
@@ -65,7 +68,9 @@ fn differs(index: u64, known: Slot, new: Slot) -> Box<Violation> {
 #[cold]
 pub(super) fn hole(mirror: &Mirror, index: u64, term: u64) -> Box<Violation> {
     let (node, last) = (mirror.id, mirror.log.last_index());
-    let message = format!("node {node} appended index {index} of term {term} to a log that ends at index {last}");
+    let message = format!(
+        "node {node} appended index {index} of term {term} to a log that ends at index {last}"
+    );
     let before = mirror.log.slot(last).map(|slot| slot.evidence(last));
     Violation::new(Property::LogMatching, message).because(before)
 }
@@ -74,7 +79,8 @@ pub(super) fn hole(mirror: &Mirror, index: u64, term: u64) -> Box<Violation> {
 #[cold]
 pub(super) fn from_nowhere(mirror: &Mirror, index: u64, hash: u64) -> Box<Violation> {
     let message = format!(
-        "node {} replaced its log by a snapshot up to index {index} with hash {hash:016x}, but no node ever had such a log",
+        "node {} replaced its log by a snapshot up to index {index} with hash {hash:016x}, but no \
+         node ever had such a log",
         mirror.id
     );
     Violation::new(Property::LogMatching, message)
@@ -85,6 +91,10 @@ pub(super) fn from_nowhere(mirror: &Mirror, index: u64, hash: u64) -> Box<Violat
 pub(super) fn term_falls(mirror: &Mirror, index: u64, term: u64) -> Box<Violation> {
     let (node, last) = (mirror.id, mirror.log.last_index());
     let before = mirror.log.last_term();
-    let message = format!("node {node} appended index {index} of term {term} after index {last} of the higher term {before}");
-    Violation::new(Property::LogMatching, message).because(mirror.log.slot(last).map(|slot| slot.evidence(last)))
+    let message = format!(
+        "node {node} appended index {index} of term {term} after index {last} of the higher term \
+         {before}"
+    );
+    Violation::new(Property::LogMatching, message)
+        .because(mirror.log.slot(last).map(|slot| slot.evidence(last)))
 }

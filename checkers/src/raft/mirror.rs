@@ -1,5 +1,5 @@
-//! The checker's copy of one node: its log, the promises of its disk, and its state. All checks share these mirrors,
-//! which judge nothing themselves.
+//! The checker's copy of one node: its log, the promises of its disk, and its state. All checks
+//! share these mirrors, which judge nothing themselves.
 //!
 //! Read next: [`super::log_matching`], for the entries that all nodes together have written.
 
@@ -53,7 +53,8 @@ impl Slot {
     }
 }
 
-/// The last entry of a log, in the order in which elections compare logs (paper, §5.4.1). The empty log ends in zeros.
+/// The last entry of a log, in the order in which elections compare logs (paper, §5.4.1). The empty
+/// log ends in zeros.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct LogEnd {
     pub(super) term: u64,
@@ -94,7 +95,11 @@ impl Log {
 
     /// Returns the first index whose hash is known.
     pub(super) fn first_known(&self) -> u64 {
-        if self.base > 0 && self.base_hash.is_some() { self.base } else { self.base.saturating_add(1) }
+        if self.base > 0 && self.base_hash.is_some() {
+            self.base
+        } else {
+            self.base.saturating_add(1)
+        }
     }
 
     #[inline]
@@ -132,7 +137,8 @@ impl Log {
         }
     }
 
-    /// Returns whether the log has an entry of this term at an index. An unknown term counts as right.
+    /// Returns whether the log has an entry of this term at an index. An unknown term counts as
+    /// right.
     pub(super) fn may_have(&self, entry: LogEnd) -> bool {
         match self.slot(entry.index) {
             Some(slot) => slot.term == entry.term,
@@ -209,7 +215,9 @@ impl Recovered {
                 None => break Log::ending_at(index, None),
             }
         };
-        let known = last_index == 0 || !newer.is_empty() || own.into_iter().any(|log| log.hash_at(last_index) == Some(last_hash));
+        let known = last_index == 0
+            || !newer.is_empty()
+            || own.into_iter().any(|log| log.hash_at(last_index) == Some(last_hash));
         newer.into_iter().rev().for_each(|slot| log.push(slot));
         Self { log, known }
     }
@@ -233,7 +241,8 @@ pub(super) struct Promised {
     pub(super) recovered: Option<OnDisk>,
     /// The number of cuts of this boot that are not durable yet.
     pub(super) pending_cuts: u64,
-    /// The last certain index. A crash may complete any of the cuts in flight, so entries after it are uncertain.
+    /// The last certain index. A crash may complete any of the cuts in flight, so entries after it
+    /// are uncertain.
     pub(super) certain_to: Option<u64>,
     /// The promised log before a recovery overwrote part of it. The next start must have all of it.
     pub(super) taken_away: Option<Log>,
@@ -287,7 +296,8 @@ pub(super) struct Mirror {
     pub(super) applied_at: Sighting,
     /// The term in which it became leader, while it still is in that term.
     pub(super) leads: Option<(u64, Sighting)>,
-    /// The last term in which it became a candidate, and the end of its log at that moment, if it is known.
+    /// The last term in which it became a candidate, and the end of its log at that moment, if it
+    /// is known.
     pub(super) stood: (u64, Option<LogEnd>),
     pub(super) ballot: Option<Ballot>,
     /// The latest term in which it acknowledged entries, and the last of them.
@@ -346,7 +356,8 @@ impl Mirror {
     pub(super) fn cut(&mut self, last_index: u64) {
         self.log.truncate(last_index);
         self.promised.pending_cuts = self.promised.pending_cuts.saturating_add(1);
-        self.promised.certain_to = Some(self.promised.certain_to.map_or(last_index, |certain| certain.min(last_index)));
+        self.promised.certain_to =
+            Some(self.promised.certain_to.map_or(last_index, |certain| certain.min(last_index)));
     }
 
     /// Returns the last promise of the disk and the last acknowledgement, if there are any.

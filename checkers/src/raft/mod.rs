@@ -1,11 +1,13 @@
 //! Raft's invariants, judged online: after every observation, incrementally.
 //!
-//! The checker keeps a mirror of each node (`mirror`), and records that survive crashes: leaders and votes
-//! (`election_safety`), every entry ever written (`log_matching`), committed entries (`committed`), applied entries
-//! (`state_machine_safety`, `exactly_once`), and the promises of each disk (`durability`). Each file holds one or two
-//! properties. `honesty` compares what a node says with its mirror.
+//! The checker keeps a mirror of each node (`mirror`), and records that survive crashes: leaders
+//! and votes (`election_safety`), every entry ever written (`log_matching`), committed entries
+//! (`committed`), applied entries (`state_machine_safety`, `exactly_once`), and the promises of
+//! each disk (`durability`). Each file holds one or two properties. `honesty` compares what a node
+//! says with its mirror.
 //! Not here: client histories, and the end of a run ([`crate::liveness`]).
-//! Read next: [`Observation`], which lists the events that an observer must report, and [`Claim`], which it may report.
+//! Read next: [`Observation`], which lists the events that an observer must report, and [`Claim`],
+//! which it may report.
 //!
 //! The content of a log before the first observation of its node counts as right.
 
@@ -54,8 +56,8 @@ use crate::violation::{Evidence, Verdict, Violation};
 /// assert_eq!(violation.evidence[0].event, 1);
 /// ```
 ///
-/// After a violation the checker can continue, but later violations may follow from the first one. Clones are cheap, however long the
-/// logs are.
+/// After a violation the checker can continue, but later violations may follow from the first one.
+/// Clones are cheap, however long the logs are.
 #[derive(Clone, Debug)]
 pub struct RaftChecker {
     /// Sorted by id.
@@ -69,7 +71,8 @@ pub struct RaftChecker {
 }
 
 impl RaftChecker {
-    /// A checker for a cluster with these voters. Other nodes that appear are judged alike, but count in no quorum.
+    /// A checker for a cluster with these voters. Other nodes that appear are judged alike, but
+    /// count in no quorum.
     #[must_use]
     pub fn new(nodes: &[u64]) -> Self {
         let mut mirrors: Vec<Mirror> = nodes.iter().map(|node| Mirror::new(*node, true)).collect();
@@ -93,21 +96,22 @@ impl RaftChecker {
         self
     }
 
-    /// Notes the sets of voters by which a node counts quorums from now on. An entry is committed when a majority of each set has
-    /// promised it.
+    /// Notes the sets of voters by which a node counts quorums from now on. An entry is committed
+    /// when a majority of each set has promised it.
     pub fn know_voters(&mut self, node: u64, sets: Vec<Vec<u64>>) {
         let slot = self.slot_of(node);
         self.mirrors[slot].voters = Voters::Sets(sets);
     }
 
-    /// Notes that a node's voters have changed. Its commits are not compared with the disks of others until [`Self::know_voters`].
+    /// Notes that a node's voters have changed. Its commits are not compared with the disks of
+    /// others until [`Self::know_voters`].
     pub fn doubt_voters(&mut self, node: u64) {
         let slot = self.slot_of(node);
         self.mirrors[slot].voters = Voters::Unknown;
     }
 
-    /// Forgets what a node has promised, because it lost its disk and begins anew. From now on it counts as another node, also in
-    /// elections.
+    /// Forgets what a node has promised, because it lost its disk and begins anew. From now on it
+    /// counts as another node, also in elections.
     pub fn begin_anew(&mut self, node: u64) {
         let slot = self.slot_of(node);
         let Mirror { voter, acked, life, .. } = self.mirrors[slot];
@@ -115,8 +119,9 @@ impl RaftChecker {
         self.mirrors[slot] = Mirror { acked, life: life + 1, ..Mirror::new(node, voter) };
     }
 
-    /// Notes that a node's disk has gone back to an earlier state, which no leader knows yet. A leader may still commit by the
-    /// node's last acknowledgement. Call it after [`Self::begin_anew`].
+    /// Notes that a node's disk has gone back to an earlier state, which no leader knows yet. A
+    /// leader may still commit by the node's last acknowledgement. Call it after
+    /// [`Self::begin_anew`].
     pub fn excuse_last_ack(&mut self, node: u64) {
         let slot = self.slot_of(node);
         self.mirrors[slot].acked_before_loss = self.mirrors[slot].acked;
@@ -126,15 +131,18 @@ impl RaftChecker {
     ///
     /// # Errors
     ///
-    /// The violation that it reveals, with the events that led to it. This observation is the last of them.
-    #[inline(always)] // Callers know the kind of observation, so a single arm of the dispatch remains.
+    /// The violation that it reveals, with the events that led to it. This observation is the last
+    /// of them.
+    // Callers know the kind of observation, so a single arm of the dispatch remains.
+    #[inline(always)]
     pub fn observe(&mut self, event: u64, at_ns: u64, observation: &Observation) -> Verdict {
         let now = Moment { event, at_ns };
         let slot = self.slot_of(observation.node());
         match self.dispatch(slot, now, observation) {
             Ok(()) => Ok(()),
             Err(violation) => {
-                let last = *observation; // A copy, so that other observations need not be in memory.
+                // A copy, so that other observations need not be in memory.
+                let last = *observation;
                 Err(with_last(violation, now, last.node(), &last))
             }
         }
@@ -173,7 +181,8 @@ impl RaftChecker {
             }
             Observation::Stopped { .. } => {
                 (mirror.leads, mirror.ballot, mirror.stopped) = (None, None, true);
-                // The crash may have erased this state again before any sync. The next start will tell.
+                // The crash may have erased this state again before any sync. The next start will
+                // tell.
                 mirror.promised.recovered = None;
                 Ok(())
             }
@@ -185,7 +194,9 @@ impl RaftChecker {
                 self.elections.votes(mirror, Ballot { term, candidate, by, log_end })
             }
             Observation::Append { .. } if mirror.blind => Ok(()),
-            Observation::Append { index, term, hash, .. } => self.on_append(slot, index, Slot { term, hash, by }),
+            Observation::Append { index, term, hash, .. } => {
+                self.on_append(slot, index, Slot { term, hash, by })
+            }
             Observation::Truncate { last_index, .. } if mirror.blind => {
                 mirror.cut(last_index);
                 mirror.log = Log::unknown();
@@ -193,16 +204,26 @@ impl RaftChecker {
             }
             Observation::Truncate { last_index, .. } => on_truncate(mirror, last_index),
             Observation::Replace { index, hash, .. } => self.on_replaced(slot, index, hash),
-            Observation::Repaired { index, hash, .. } if mirror.blind => self.on_repaired(slot, index, hash),
-            Observation::Repaired { index, hash, .. } if mirror.log.hash_at(index) == Some(hash) => Ok(()),
-            Observation::Repaired { index, term, hash, .. } => self.on_append(slot, index, Slot { term, hash, by }),
+            Observation::Repaired { index, hash, .. } if mirror.blind => {
+                self.on_repaired(slot, index, hash)
+            }
+            Observation::Repaired { index, hash, .. }
+                if mirror.log.hash_at(index) == Some(hash) =>
+            {
+                Ok(())
+            }
+            Observation::Repaired { index, term, hash, .. } => {
+                self.on_append(slot, index, Slot { term, hash, by })
+            }
             Observation::Commit { term, index, .. } => self.on_commit(slot, now, term, index),
             Observation::Apply { index, digest, .. } => {
                 mirror.judge_applied(index)?;
                 (mirror.applied, mirror.applied_digest, mirror.applied_at) = (index, digest, by);
                 self.states.record(index, digest, by)
             }
-            Observation::SessionApply { index, session, sequence, .. } => self.effects.record(session, sequence, index, by),
+            Observation::SessionApply { index, session, sequence, .. } => {
+                self.effects.record(session, sequence, index, by)
+            }
             Observation::DurableAppend { .. }
             | Observation::DurableTruncate { .. }
             | Observation::DurableReplace { .. }
@@ -215,7 +236,8 @@ impl RaftChecker {
                 if self.judges_disks { mirror.judge_vote_sent(term, candidate) } else { Ok(()) }
             }
             Observation::AckSent { term, index, .. } => {
-                let verdict = if self.judges_disks { mirror.judge_ack(term, index) } else { Ok(()) };
+                let verdict =
+                    if self.judges_disks { mirror.judge_ack(term, index) } else { Ok(()) };
                 mirror.last_ack = Some((by, *observation));
                 mirror.acked = mirror.acked.max((term, index));
                 verdict
@@ -223,12 +245,26 @@ impl RaftChecker {
         }
     }
 
-    fn on_started(&mut self, slot: usize, now: Moment, hard: (u64, Option<u64>), last_index: u64, last_hash: u64) -> Verdict {
+    fn on_started(
+        &mut self,
+        slot: usize,
+        now: Moment,
+        hard: (u64, Option<u64>),
+        last_index: u64,
+        last_hash: u64,
+    ) -> Verdict {
         let mirror = &mut self.mirrors[slot];
         let (term, vote) = hard;
-        let recovered = Recovered::find([&mirror.log, &mirror.promised.log], &self.ledger, last_index, last_hash);
+        let recovered = Recovered::find(
+            [&mirror.log, &mirror.promised.log],
+            &self.ledger,
+            last_index,
+            last_hash,
+        );
         let verdict = if self.judges_disks {
-            mirror.judge_recovered_term(term).and_then(|()| mirror.judge_recovery(term, vote, &recovered, &self.committed))
+            mirror
+                .judge_recovered_term(term)
+                .and_then(|()| mirror.judge_recovery(term, vote, &recovered, &self.committed))
         } else {
             Ok(())
         };
@@ -246,12 +282,20 @@ impl RaftChecker {
     }
 
     /// As [`Self::on_started`], for a log of which only the last index is known.
-    fn on_started_damaged(&mut self, slot: usize, now: Moment, hard: (u64, Option<u64>), last_index: u64) -> Verdict {
+    fn on_started_damaged(
+        &mut self,
+        slot: usize,
+        now: Moment,
+        hard: (u64, Option<u64>),
+        last_index: u64,
+    ) -> Verdict {
         let mirror = &mut self.mirrors[slot];
         let (term, vote) = hard;
         let recovered = Recovered { log: Log::ending_at(last_index, None), known: true };
         let verdict = if self.judges_disks {
-            mirror.judge_recovered_term(term).and_then(|()| mirror.judge_recovery(term, vote, &recovered, &self.committed))
+            mirror
+                .judge_recovered_term(term)
+                .and_then(|()| mirror.judge_recovery(term, vote, &recovered, &self.committed))
         } else {
             Ok(())
         };
@@ -305,20 +349,23 @@ impl RaftChecker {
     #[cold]
     fn on_replaced(&mut self, slot: usize, index: u64, hash: u64) -> Verdict {
         let mirror = &mut self.mirrors[slot];
-        let verdict =
-            leader_append_only::judge_cut(mirror, mirror.commit).and_then(|()| mirror.judge_reach(mirror.commit, index));
-        let replaced = Recovered::find([&mirror.log, &mirror.promised.log], &self.ledger, index, hash);
+        let verdict = leader_append_only::judge_cut(mirror, mirror.commit)
+            .and_then(|()| mirror.judge_reach(mirror.commit, index));
+        let replaced =
+            Recovered::find([&mirror.log, &mirror.promised.log], &self.ledger, index, hash);
         // A crash may leave the old log or the new one. What is committed is in both.
         mirror.cut(mirror.commit);
         (mirror.log, mirror.blind) = (replaced.log, false);
         if replaced.known { verdict } else { Err(log_matching::from_nowhere(mirror, index, hash)) }
     }
 
-    /// A snapshot takes the place of the damaged part of a log. It must cover a log that some node had.
+    /// A snapshot takes the place of the damaged part of a log. It must cover a log that some node
+    /// had.
     #[cold]
     fn on_repaired(&mut self, slot: usize, index: u64, hash: u64) -> Verdict {
         let mirror = &mut self.mirrors[slot];
-        let repaired = Recovered::find([&mirror.log, &mirror.promised.log], &self.ledger, index, hash);
+        let repaired =
+            Recovered::find([&mirror.log, &mirror.promised.log], &self.ledger, index, hash);
         (mirror.log, mirror.blind) = (repaired.log, false);
         if repaired.known { Ok(()) } else { Err(log_matching::from_nowhere(mirror, index, hash)) }
     }
@@ -335,12 +382,17 @@ impl RaftChecker {
             return Ok(());
         }
         for leader in &self.mirrors {
-            // After a late commit in an old term, the leaders of higher terms must have the entry already.
+            // After a late commit in an old term, the leaders of higher terms must have the entry
+            // already.
             if let Some((led, elected)) = leader.leads_now().filter(|(led, _)| *led > term) {
                 self.committed.judge_leader(leader, led, elected)?;
             }
         }
-        if self.judges_disks { durability::judge_quorum(&self.mirrors, mirror, &self.committed, term) } else { Ok(()) }
+        if self.judges_disks {
+            durability::judge_quorum(&self.mirrors, mirror, &self.committed, term)
+        } else {
+            Ok(())
+        }
     }
 }
 
@@ -353,17 +405,25 @@ fn on_truncate(mirror: &mut Mirror, last_index: u64) -> Verdict {
 
 /// Records one part of a completed sync.
 #[inline]
-fn on_durable(mirror: &mut Mirror, ledger: &Ledger, by: Sighting, observation: &Observation) -> Verdict {
+fn on_durable(
+    mirror: &mut Mirror,
+    ledger: &Ledger,
+    by: Sighting,
+    observation: &Observation,
+) -> Verdict {
     mirror.note_sync();
     let verdict = match *observation {
-        Observation::DurableAppend { index, term, hash, .. } => mirror.extend_promised(index, Slot { term, hash, by }),
+        Observation::DurableAppend { index, term, hash, .. } => {
+            mirror.extend_promised(index, Slot { term, hash, by })
+        }
         Observation::DurableTruncate { last_index, .. } => {
             mirror.cut_promised(last_index);
             mirror.settle();
             Ok(())
         }
         Observation::DurableReplace { index, hash, .. } => {
-            let replaced = Recovered::find([&mirror.log, &mirror.promised.log], ledger, index, hash);
+            let replaced =
+                Recovered::find([&mirror.log, &mirror.promised.log], ledger, index, hash);
             mirror.cut_promised(index);
             mirror.promised.log = replaced.log;
             mirror.settle();
@@ -397,7 +457,12 @@ fn on_durable(mirror: &mut Mirror, ledger: &Ledger, by: Sighting, observation: &
 
 /// Adds the event that was judged, as the last evidence.
 #[cold]
-fn with_last(mut violation: Box<Violation>, now: Moment, node: u64, what: &dyn fmt::Display) -> Box<Violation> {
+fn with_last(
+    mut violation: Box<Violation>,
+    now: Moment,
+    node: u64,
+    what: &dyn fmt::Display,
+) -> Box<Violation> {
     let Moment { event, at_ns } = now;
     // If a check has already listed this event as a cause, it is listed only once.
     violation.evidence.retain(|evidence| (evidence.event, evidence.node) != (event, node));

@@ -1,5 +1,5 @@
-//! Monotone: terms never fall, not even across a crash. Within a boot, neither the commit index nor the applied index
-//! falls, and applied <= commit <= last index.
+//! Monotone: terms never fall, not even across a crash. Within a boot, neither the commit index nor
+//! the applied index falls, and applied <= commit <= last index.
 
 use super::mirror::{Mirror, Moment};
 use super::observation::Observation;
@@ -33,7 +33,11 @@ impl Mirror {
     /// Judges an applied index that the node reports.
     #[inline]
     pub(super) fn judge_applied(&self, index: u64) -> Verdict {
-        if index > self.applied && index <= self.commit { Ok(()) } else { Err(self.applied_wrongly(index)) }
+        if index > self.applied && index <= self.commit {
+            Ok(())
+        } else {
+            Err(self.applied_wrongly(index))
+        }
     }
 
     /// Judges a term that the node recovered.
@@ -42,7 +46,8 @@ impl Mirror {
             return Ok(());
         }
         let (node, promised) = (self.id, self.promised.term);
-        let message = format!("node {node} recovered term {term}, and its disk had promised term {promised}");
+        let message =
+            format!("node {node} recovered term {term}, and its disk had promised term {promised}");
         Err(Violation::new(Property::Monotone, message).because(self.disk_evidence()))
     }
 
@@ -56,15 +61,20 @@ impl Mirror {
 
     #[cold]
     fn commit_fell(&self, index: u64) -> Box<Violation> {
-        let message =
-            format!("node {} committed up to index {index} after it had committed up to index {}", self.id, self.commit);
+        let message = format!(
+            "node {} committed up to index {index} after it had committed up to index {}",
+            self.id, self.commit
+        );
         Violation::new(Property::Monotone, message).because([self.commit_evidence()])
     }
 
     #[cold]
     fn commit_beyond_log(&self, commit: u64, last_index: u64) -> Box<Violation> {
-        let message =
-            format!("the commit index {commit} of node {} is past the end of its log, which is index {last_index}", self.id);
+        let message = format!(
+            "the commit index {commit} of node {} is past the end of its log, which is index \
+             {last_index}",
+            self.id
+        );
         let before = (self.commit == commit).then(|| self.commit_evidence());
         let last = self.log.slot(last_index).map(|slot| slot.evidence(last_index));
         Violation::new(Property::Monotone, message).because(before).because(last)
@@ -74,20 +84,31 @@ impl Mirror {
     fn applied_wrongly(&self, index: u64) -> Box<Violation> {
         let (node, applied, commit) = (self.id, self.applied, self.commit);
         if index > commit {
-            let message = format!("node {node} applied index {index}, and has committed up to index {commit} only");
+            let message = format!(
+                "node {node} applied index {index}, and has committed up to index {commit} only"
+            );
             let before = (commit > 0).then(|| self.commit_evidence());
             return Violation::new(Property::Monotone, message).because(before);
         }
-        let message = format!("node {node} applied index {index} after it had applied index {applied}");
+        let message =
+            format!("node {node} applied index {index} after it had applied index {applied}");
         let before = (applied > 0).then(|| self.applied_evidence());
         Violation::new(Property::Monotone, message).because(before)
     }
 
     pub(super) fn commit_evidence(&self) -> Evidence {
-        self.commit_at.says(Observation::Commit { node: self.id, term: self.commit_term, index: self.commit })
+        self.commit_at.says(Observation::Commit {
+            node: self.id,
+            term: self.commit_term,
+            index: self.commit,
+        })
     }
 
     pub(super) fn applied_evidence(&self) -> Evidence {
-        self.applied_at.says(Observation::Apply { node: self.id, index: self.applied, digest: self.applied_digest })
+        self.applied_at.says(Observation::Apply {
+            node: self.id,
+            index: self.applied,
+            digest: self.applied_digest,
+        })
     }
 }

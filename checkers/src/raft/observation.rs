@@ -1,7 +1,7 @@
 //! The neutral vocabulary: the actions of a Raft node, in plain integers.
 //!
-//! To judge a system, map its events to these observations. They must be in one order, in which a cause comes before its
-//! effect. Nothing here depends on their origin.
+//! To judge a system, map its events to these observations. They must be in one order, in which a
+//! cause comes before its effect. Nothing here depends on their origin.
 //! Read next: [`super::RaftChecker`].
 
 use std::fmt;
@@ -19,13 +19,14 @@ pub enum Role {
 
 /// An action of a node, or an event on its disk.
 ///
-/// A *hash* of the log at an index covers every entry up to it. So two logs with the same hash at an index are equal up
-/// to it. 0 stands for the empty log.
+/// A *hash* of the log at an index covers every entry up to it. So two logs with the same hash at
+/// an index are equal up to it. 0 stands for the empty log.
 ///
-/// The *promised image* of a node is the state that completed syncs have reported as durable. The `Durable..` observations
-/// describe it, one for each `Append`, `Truncate`, `Replace` and change of term or vote, in the order of the writes.
-/// Syncs complete in that order, so each of these observations also means that the state recovered at this boot is
-/// durable now. If a recovery syncs, it must report that. Either it reports before `Started` what became durable, or it
+/// The *promised image* of a node is the state that completed syncs have reported as durable. The
+/// `Durable..` observations describe it, one for each `Append`, `Truncate`, `Replace` and change of
+/// term or vote, in the order of the writes. Syncs complete in that order, so each of these
+/// observations also means that the state recovered at this boot is durable now. If a recovery
+/// syncs, it must report that. Either it reports before `Started` what became durable, or it
 /// repeats the recovered term and vote as a `DurableVote` after it.
 #[derive(Clone, Copy, Debug, PartialEq)]
 #[non_exhaustive]
@@ -45,8 +46,9 @@ pub enum Observation {
         /// Hash of the recovered log.
         last_hash: u64,
     },
-    /// A node has read its disk after a boot, and a part of the log is damaged. The end of the log is known, but its
-    /// content is not. Until the next start, nothing that the node reports about its log in memory is judged.
+    /// A node has read its disk after a boot, and a part of the log is damaged. The end of the log
+    /// is known, but its content is not. Until the next start, nothing that the node reports about
+    /// its log in memory is judged.
     StartedDamaged {
         /// The node.
         node: u64,
@@ -116,8 +118,9 @@ pub enum Observation {
         /// Hash of the new log.
         hash: u64,
     },
-    /// A snapshot replaced a damaged entry before this one, or this one. It is observed for the snapshot's last entry and for each one
-    /// after it. From then on, a log that started damaged is judged again.
+    /// A snapshot replaced a damaged entry before this one, or this one. It is observed for the
+    /// snapshot's last entry and for each one after it. From then on, a log that started damaged is
+    /// judged again.
     Repaired {
         /// The node.
         node: u64,
@@ -269,41 +272,76 @@ impl fmt::Display for Observation {
         match *self {
             Self::Started { node, boot, term, vote, last_index, last_hash } => write!(
                 f,
-                "node {node} started boot {boot} in term {term} with {} and a log up to index {last_index} (hash {last_hash:016x})",
+                "node {node} started boot {boot} in term {term} with {} and a log up to index \
+                 {last_index} (hash {last_hash:016x})",
                 Voted(vote)
             ),
             Self::StartedDamaged { node, boot, term, vote, last_index } => write!(
                 f,
-                "node {node} started boot {boot} in term {term} with {} and a damaged log up to index {last_index}",
+                "node {node} started boot {boot} in term {term} with {} and a damaged log up to \
+                 index {last_index}",
                 Voted(vote)
             ),
             Self::Stopped { node } => write!(f, "node {node} stopped"),
             Self::Term { node, term } => write!(f, "node {node} adopted term {term}"),
-            Self::Role { node, term, role } => write!(f, "node {node} became {role} in term {term}"),
-            Self::Vote { node, term, candidate } => write!(f, "node {node} voted for node {candidate} in term {term}"),
+            Self::Role { node, term, role } => {
+                write!(f, "node {node} became {role} in term {term}")
+            }
+            Self::Vote { node, term, candidate } => {
+                write!(f, "node {node} voted for node {candidate} in term {term}")
+            }
             Self::Append { node, index, term, hash } => {
                 write!(f, "node {node} appended index {index} of term {term} (hash {hash:016x})")
             }
-            Self::Truncate { node, last_index } => write!(f, "node {node} truncated its log after index {last_index}"),
+            Self::Truncate { node, last_index } => {
+                write!(f, "node {node} truncated its log after index {last_index}")
+            }
             Self::Replace { node, index, hash } => {
-                write!(f, "node {node} replaced its log by a snapshot up to index {index} (hash {hash:016x})")
+                write!(
+                    f,
+                    "node {node} replaced its log by a snapshot up to index {index} (hash \
+                     {hash:016x})"
+                )
             }
             Self::Repaired { node, index, term, hash } => {
-                write!(f, "node {node} repaired its log up to index {index} of term {term} (hash {hash:016x})")
+                write!(
+                    f,
+                    "node {node} repaired its log up to index {index} of term {term} (hash \
+                     {hash:016x})"
+                )
             }
-            Self::Commit { node, term, index } => write!(f, "node {node} committed up to index {index} in term {term}"),
-            Self::Apply { node, index, digest } => write!(f, "node {node} applied index {index} (digest {digest:016x})"),
+            Self::Commit { node, term, index } => {
+                write!(f, "node {node} committed up to index {index} in term {term}")
+            }
+            Self::Apply { node, index, digest } => {
+                write!(f, "node {node} applied index {index} (digest {digest:016x})")
+            }
             Self::SessionApply { node, index, session, sequence } => {
-                write!(f, "command {sequence} of session {session} took effect at index {index} on node {node}")
+                write!(
+                    f,
+                    "command {sequence} of session {session} took effect at index {index} on node \
+                     {node}"
+                )
             }
             Self::DurableAppend { node, index, term, hash } => {
-                write!(f, "the disk of node {node} promised index {index} of term {term} (hash {hash:016x})")
+                write!(
+                    f,
+                    "the disk of node {node} promised index {index} of term {term} (hash \
+                     {hash:016x})"
+                )
             }
             Self::DurableTruncate { node, last_index } => {
-                write!(f, "the disk of node {node} promised the truncation after index {last_index}")
+                write!(
+                    f,
+                    "the disk of node {node} promised the truncation after index {last_index}"
+                )
             }
             Self::DurableReplace { node, index, hash } => {
-                write!(f, "the disk of node {node} promised a snapshot up to index {index} (hash {hash:016x}) for its log")
+                write!(
+                    f,
+                    "the disk of node {node} promised a snapshot up to index {index} (hash \
+                     {hash:016x}) for its log"
+                )
             }
             Self::DurableVote { node, term, vote } => {
                 write!(f, "the disk of node {node} promised term {term} with {}", Voted(vote))
@@ -312,7 +350,10 @@ impl fmt::Display for Observation {
                 write!(f, "a vote of node {node} for node {candidate} in term {term} left it")
             }
             Self::AckSent { node, term, index } => {
-                write!(f, "an acknowledgement of node {node} up to index {index} in term {term} left it")
+                write!(
+                    f,
+                    "an acknowledgement of node {node} up to index {index} in term {term} left it"
+                )
             }
         }
     }

@@ -1,7 +1,8 @@
 //! Containers whose clones cost only as much as their recent changes, however long they are.
 //!
-//! A simulated world is cloned to be branched, together with its checker. Elements are sealed in chunks behind one shared
-//! spine. Only the short tail belongs to one clone alone. Nothing here depends on Raft.
+//! A simulated world is cloned to be branched, together with its checker. Elements are sealed in
+//! chunks behind one shared spine. Only the short tail belongs to one clone alone. Nothing here
+//! depends on Raft.
 
 use std::collections::BTreeMap;
 use std::ops::RangeBounds;
@@ -104,15 +105,21 @@ impl<K: Ord + Copy, V: Copy> SharedMap<K, V> {
     }
 
     /// Returns the entries in a range, in no order. They may include values that were replaced.
-    pub(super) fn range(&self, range: impl RangeBounds<K> + Clone) -> impl Iterator<Item = (&K, &V)> {
+    pub(super) fn range(
+        &self,
+        range: impl RangeBounds<K> + Clone,
+    ) -> impl Iterator<Item = (&K, &V)> {
         self.recent.range(range.clone()).chain(self.sealed.range(range))
     }
 
     /// Returns the value of the greatest key below `key`.
     pub(super) fn last_below(&self, key: K) -> Option<&V> {
-        let (recent, sealed) = (self.recent.range(..key).next_back(), self.sealed.range(..key).next_back());
+        let (recent, sealed) =
+            (self.recent.range(..key).next_back(), self.sealed.range(..key).next_back());
         match (recent, sealed) {
-            (Some(recent), Some(sealed)) => Some(if sealed.0 > recent.0 { sealed.1 } else { recent.1 }),
+            (Some(recent), Some(sealed)) => {
+                Some(if sealed.0 > recent.0 { sealed.1 } else { recent.1 })
+            }
             (one, other) => one.or(other).map(|(_, value)| value),
         }
     }
@@ -120,8 +127,8 @@ impl<K: Ord + Copy, V: Copy> SharedMap<K, V> {
 
 /// A map whose keys are mostly consecutive numbers: log indexes, sequence numbers.
 ///
-/// A value is set once and then stays. Keys that are far from the others cost more. So a stream of absurd keys is slow,
-/// but not fatal.
+/// A value is set once and then stays. Keys that are far from the others cost more. So a stream of
+/// absurd keys is slow, but not fatal.
 #[derive(Clone, Debug)]
 pub(super) struct ByIndex<T> {
     first: u64,
@@ -138,7 +145,8 @@ impl<T> Default for ByIndex<T> {
 impl<T: Copy> ByIndex<T> {
     #[inline]
     pub(super) fn get(&self, index: u64) -> Option<&T> {
-        let position = index.checked_sub(self.first).and_then(|position| usize::try_from(position).ok());
+        let position =
+            index.checked_sub(self.first).and_then(|position| usize::try_from(position).ok());
         match position.and_then(|position| self.dense.get(position)) {
             Some(Some(value)) => Some(value),
             _ => self.sparse.get(&index),
@@ -173,7 +181,9 @@ mod tests {
         #![proptest_config(squall_effort::cases(256))]
 
         #[test]
-        fn a_shared_vector_equals_a_plain_one(steps in proptest::collection::vec((0u8..3, 0usize..200), 1..60)) {
+        fn a_shared_vector_equals_a_plain_one(
+            steps in proptest::collection::vec((0u8..3, 0usize..200), 1..60)
+        ) {
             let (mut shared, mut plain) = (SharedVec::default(), Vec::new());
             let mut branches = Vec::new();
             for (kind, n) in steps {
@@ -201,7 +211,9 @@ mod tests {
             }
             for key in 0..=200 {
                 prop_assert_eq!(shared.get(&key), plain.get(&key));
-                prop_assert_eq!(shared.last_below(key), plain.range(..key).next_back().map(|(_, value)| value));
+                prop_assert_eq!(
+                    shared.last_below(key), plain.range(..key).next_back().map(|(_, value)| value)
+                );
                 let found: Vec<_> = shared.range(key..).collect();
                 prop_assert!(plain.range(key..).all(|pair| found.contains(&pair)));
             }
@@ -209,7 +221,9 @@ mod tests {
 
         #[test]
         fn a_map_by_index_equals_a_plain_one(
-            indexes in proptest::collection::vec(prop_oneof![0u64..500, Just(u64::MAX), 100u64..140], 1..300),
+            indexes in proptest::collection::vec(
+                prop_oneof![0u64..500, Just(u64::MAX), 100u64..140], 1..300
+            ),
         ) {
             let (mut shared, mut plain) = (ByIndex::default(), BTreeMap::new());
             for (value, index) in indexes.into_iter().enumerate() {

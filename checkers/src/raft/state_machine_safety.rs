@@ -1,5 +1,6 @@
-//! State machine safety at the state machine (paper, §5.4.3): after the same index, all nodes have the same state.
-//! Several bugs show only here: the logs agree, but the states that result from them do not.
+//! State machine safety at the state machine (paper, §5.4.3): after the same index, all nodes have
+//! the same state. Several bugs show only here: the logs agree, but the states that result from
+//! them do not.
 //!
 //! Not here: whether nodes commit the same entries ([`super::committed`]).
 
@@ -37,7 +38,8 @@ impl States {
 #[cold]
 fn differs(index: u64, first: AppliedState, second: AppliedState) -> Box<Violation> {
     let message = format!(
-        "nodes {} and {} are in different states after applying index {index}: digest {:016x} and {:016x}",
+        "nodes {} and {} are in different states after applying index {index}: digest {:016x} and \
+         {:016x}",
         first.by.node, second.by.node, first.digest, second.digest
     );
     let applied = Observation::Apply { node: first.by.node, index, digest: first.digest };

@@ -1,4 +1,5 @@
-//! No bytes make a reader panic. If a reader accepts them as a history, it can be checked and written.
+//! No bytes make a reader panic. If a reader accepts them as a history, it can be checked and
+//! written.
 
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -33,8 +34,10 @@ const EVENTS: &str = r#"[{"process":0,"type":"invoke","f":"write","value":["k",1
  {"process":"0","type":"ok","f":"write","value":["k",1],"time":6.5,"index":1}, {"process":"nemesis","type":"info"},
  {"process":1, "type":"invoke", "f":"cas", "value":[1,{"hex":"00"}]}]"#;
 
-const TXT: &str =
-    "0\t:invoke\t:write\t3\n:nemesis\t:info\t:start\tnil\n0\t:ok\t:write\t3\tat \"a\n\tat b\n1\t:invoke\t:read\tnil\n";
+const TXT: &str = "0\t:invoke\t:write\t3\n\
+         :nemesis\t:info\t:start\tnil\n\
+         0\t:ok\t:write\t3\tat \"a\n\
+         \tat b\n1\t:invoke\t:read\tnil\n";
 
 /// Reads the bytes. If they are a history, writes it and reads the result back.
 struct Reads<'a>(&'a [u8], Option<Format>);
@@ -44,12 +47,15 @@ impl ModelVisitor for Reads<'_> {
 
     fn judge<M: Spelling>(self, model: &M) {
         match read(model, "file", self.0, self.1) {
-            Err(error) => assert!(error.place.line > 0 && error.place.column > 0 && !error.expected.is_empty()),
+            Err(error) => assert!(
+                error.place.line > 0 && error.place.column > 0 && !error.expected.is_empty()
+            ),
             Ok(recorded) => {
                 let count = recorded.history.operations().len();
                 assert_eq!((recorded.witness.len(), recorded.lines.len()), (count, count));
                 let text = jsonl::write(model, "any", &recorded.history, &recorded.witness);
-                let back = read(model, "back", text.as_bytes(), None).unwrap_or_else(|error| panic!("{error}\n{text}"));
+                let back = read(model, "back", text.as_bytes(), None)
+                    .unwrap_or_else(|error| panic!("{error}\n{text}"));
                 assert_eq!(back.history.operations().len(), count);
             }
         }
@@ -64,7 +70,8 @@ fn read_all_ways(bytes: &[u8]) {
     }
 }
 
-/// Applies changes to a file: replaces, inserts or removes a byte, cuts out or repeats a part, or cuts off the end.
+/// Applies changes to a file: replaces, inserts or removes a byte, cuts out or repeats a part, or
+/// cuts off the end.
 fn mutated(text: &str, changes: &[(u8, u16, u16, u8)]) -> Vec<u8> {
     const TELLING: &[u8] = b"{}[]()\":;#\\,-0919 \n\t_N.eu\xff\x00";
     let mut bytes = text.as_bytes().to_vec();
@@ -100,15 +107,20 @@ proptest! {
 
     #[test]
     fn pieces_of_formats_never_panic(pieces in vec(prop_oneof![
-        Just("{"), Just("}"), Just("["), Just("]"), Just("\""), Just(":process"), Just(":type"), Just(":invoke"), Just(":ok"),
-        Just(":f"), Just(":read"), Just(":value"), Just(" 1 "), Just("nil"), Just("#_"), Just("#"), Just(";"), Just("\n"),
-        Just("jepsen.util - "), Just("\"i\":"), Just("\"meta\":"), Just(","), Just("\\u00"), Just("\\"), Just("é"),
+        Just("{"), Just("}"), Just("["), Just("]"), Just("\""), Just(":process"), Just(":type"),
+        Just(":invoke"), Just(":ok"),
+        Just(":f"), Just(":read"), Just(":value"), Just(" 1 "), Just("nil"), Just("#_"), Just("#"),
+        Just(";"), Just("\n"),
+        Just("jepsen.util - "), Just("\"i\":"), Just("\"meta\":"), Just(","), Just("\\u00"),
+        Just("\\"), Just("é"),
     ], 0..60)) {
         read_all_ways(pieces.concat().as_bytes());
     }
 
     #[test]
-    fn changed_files_never_panic(changes in vec(any::<(u8, u16, u16, u8)>(), 1..4), which in 0..5_usize) {
+    fn changed_files_never_panic(
+        changes in vec(any::<(u8, u16, u16, u8)>(), 1..4), which in 0..5_usize
+    ) {
         read_all_ways(&mutated([JSONL, EDN, LOG, EVENTS, TXT][which], &changes));
     }
 }

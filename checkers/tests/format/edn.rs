@@ -26,10 +26,14 @@ fn maps_stand_alone_in_a_vector_in_a_list_or_as_records() {
     for wrapped in [
         format!("[{MAPS}]"),
         format!("; a comment\n ( {MAPS} ; another\n )\n#_ [discarded #_ twice {{}} ]"),
-        MAPS.replace('{', "#jepsen.history.Op{:index-of-nothing 3.5, :error [\"a\\u00e9\\n\" \\x #{1 2} 1/2], "),
+        MAPS.replace(
+            '{',
+            "#jepsen.history.Op{:index-of-nothing 3.5, :error [\"a\\u00e9\\n\" \\x #{1 2} 1/2], ",
+        ),
         format!("[{}]", MAPS.replace('{', "#knossos.op.Op {")),
     ] {
-        let recorded = read(&register, &wrapped).unwrap_or_else(|error| panic!("{error}\n{wrapped}"));
+        let recorded =
+            read(&register, &wrapped).unwrap_or_else(|error| panic!("{error}\n{wrapped}"));
         assert_eq!(recorded.history, plain.history, "{wrapped}");
     }
 }
@@ -46,9 +50,13 @@ fn what_never_returned_or_ended_in_info_is_unknown_and_what_failed_did_not_happe
          {:process 6, :type :invoke, :f :cas, :value [nil 4]}",
     )
     .unwrap();
-    let outcomes: Vec<_> = recorded.history.operations().iter().map(|operation| operation.outcome.clone()).collect();
+    let outcomes: Vec<_> =
+        recorded.history.operations().iter().map(|operation| operation.outcome.clone()).collect();
     assert_eq!(outcomes, [Outcome::Unknown, Outcome::Fail, Outcome::Unknown]);
-    assert!(matches!(&recorded.history.operations()[2].input.action, Action::Cas { expected: None, .. }));
+    assert!(matches!(
+        &recorded.history.operations()[2].input.action,
+        Action::Cas { expected: None, .. }
+    ));
     assert_eq!(recorded.skipped, 1);
 }
 
@@ -102,7 +110,9 @@ fn queues_sets_locks_and_stores() {
              {{:process 0 :type :invoke :f :dequeue :value nil}} {{:process 0 :type :ok :f :dequeue :value {value}}}"
         )
     };
-    assert!(judge(&Queue, &queue("5")) && !judge(&Queue, &queue("6")) && !judge(&Queue, &queue("nil")));
+    assert!(
+        judge(&Queue, &queue("5")) && !judge(&Queue, &queue("6")) && !judge(&Queue, &queue("nil"))
+    );
     let set = |value| {
         format!(
             "{{:process 0 :type :invoke :f :add :value 5}} {{:process 0 :type :ok :f :add :value 5}}
@@ -156,17 +166,24 @@ fn times_of_two_processes_may_be_swapped_a_little_and_the_order_of_the_maps_coun
     let register = Register::default();
     // The same check early and late in a run.
     for began in [0, 1_000_000_000_000] {
-        assert!(!judge(&register, &file(1, -100_000, began)), "the read began after the write, whatever the clock says");
+        assert!(
+            !judge(&register, &file(1, -100_000, began)),
+            "the read began after the write, whatever the clock says"
+        );
         assert!(!judge(&register, &file(1, -900_000_000, began)));
         let too_early = read(&register, &file(1, -1_000_000_000, began)).unwrap_err().to_string();
         let latest = began + 1_000_000;
         let expected = format!(
-            "file:3:14: found `:time` {}, expected {latest}, the latest so far, or at most a second before; ",
+            "file:3:14: found `:time` {}, expected {latest}, the latest so far, or at most a \
+             second before; ",
             latest - 1_001_000_000
         );
         assert!(too_early.starts_with(&expected), "{too_early}");
         let backwards = read(&register, &file(0, 999_999, began)).unwrap_err().to_string();
-        let expected = format!("found `:time` {}, expected {latest}, when this process was last seen, or later", latest - 1);
+        let expected = format!(
+            "found `:time` {}, expected {latest}, when this process was last seen, or later",
+            latest - 1
+        );
         assert_eq!(backwards, format!("file:3:14: {expected}"));
     }
 }
@@ -187,16 +204,20 @@ fn an_info_of_a_process_that_has_nothing_open_is_no_operation() {
          {{:process 0, :type :info}}
          {{:process 0, :type :invoke, :f :read}} {{:process 0, :type :ok, :f :read, :value 1}}"
     );
-    let runs = read_all(&Register::default(), "file", file.as_bytes(), &ReadOptions::default()).unwrap();
+    let runs =
+        read_all(&Register::default(), "file", file.as_bytes(), &ReadOptions::default()).unwrap();
     assert_eq!((runs[0].recorded.history.operations().len(), runs[0].recorded.skipped), (3, 3));
-    let said: Vec<_> = runs[0].annotations.iter().map(|one| (&*one.by, &*one.what, one.line)).collect();
+    let said: Vec<_> =
+        runs[0].annotations.iter().map(|one| (&*one.by, &*one.what, one.line)).collect();
     assert_eq!(said, [("7", "log", 1), ("0", "write", 7), ("0", "", 8)]);
     assert!(judge(&Register::default(), &file));
 }
 
 #[test]
 fn clients_may_have_names() {
-    let file = MAPS.replace(":process 0", ":process :writer").replace(":process 1", ":process \"reader 1\"");
+    let file = MAPS
+        .replace(":process 0", ":process :writer")
+        .replace(":process 1", ":process \"reader 1\"");
     let recorded = read(&Register::default(), &file).unwrap();
     assert_eq!((recorded.history.operations().len(), recorded.skipped), (2, 0));
     assert!(!judge(&Register::default(), &file.replace(":read, :value 1", ":read, :value 2")));
@@ -214,7 +235,10 @@ fn errors_may_be_what_clojure_cannot_read() {
         "1/3",
         "#'a/b",
     ] {
-        assert!(judge(&Register::default(), &MAPS.replace(":value", &format!(":error {error} :value"))), "{error}");
+        assert!(
+            judge(&Register::default(), &MAPS.replace(":value", &format!(":error {error} :value"))),
+            "{error}"
+        );
     }
 }
 
@@ -227,8 +251,14 @@ fn answers_may_stand_where_the_value_was() {
         )
     };
     assert!(!judge(&Lock, &file("acquire", "nil", "true")), "both hold it");
-    assert!(judge(&Set, &file("remove", "5", "false")) && !judge(&Set, &file("add", "5", "true")), "it was new once");
-    assert!(judge(&Set, &file("contains", "5", "false")) && !judge(&Set, &file("contains", "5", "true")));
+    assert!(
+        judge(&Set, &file("remove", "5", "false")) && !judge(&Set, &file("add", "5", "true")),
+        "it was new once"
+    );
+    assert!(
+        judge(&Set, &file("contains", "5", "false"))
+            && !judge(&Set, &file("contains", "5", "true"))
+    );
     assert!(
         judge(&CasRegister::default(), &file("cas", "[1 2]", "false"))
             && !judge(&CasRegister::default(), &file("cas", "[1 2]", "true"))
@@ -243,11 +273,27 @@ fn the_process_holds_the_lock_and_a_map_may_tell_the_token() {
         };
         events.iter().map(event).collect()
     };
-    let acquired = |process, value| [(process, "invoke", "acquire", "nil"), (process, "ok", "acquire", value)];
-    let released = |process| [(process, "invoke", "release", "nil"), (process, "ok", "release", "{:client \"c\"}")];
-    let judge = |steps: &[[(u64, &str, &str, &str); 2]]| judge(&OwnedLock::default(), &events(&steps.concat()));
-    assert!(judge(&[acquired(1, "{:client \"c\", :fence 3}"), released(1), acquired(2, "{:client \"d\", :fence 4}")]));
-    assert!(!judge(&[acquired(1, "{:client \"c\", :fence 3}"), released(1), acquired(2, "{:client \"d\", :fence 3}")]));
-    assert!(judge(&[acquired(1, "nil"), released(1)]) && !judge(&[acquired(1, "nil"), released(2)]), "only the holder releases");
+    let acquired =
+        |process, value| [(process, "invoke", "acquire", "nil"), (process, "ok", "acquire", value)];
+    let released = |process| {
+        [(process, "invoke", "release", "nil"), (process, "ok", "release", "{:client \"c\"}")]
+    };
+    let judge = |steps: &[[(u64, &str, &str, &str); 2]]| {
+        judge(&OwnedLock::default(), &events(&steps.concat()))
+    };
+    assert!(judge(&[
+        acquired(1, "{:client \"c\", :fence 3}"),
+        released(1),
+        acquired(2, "{:client \"d\", :fence 4}")
+    ]));
+    assert!(!judge(&[
+        acquired(1, "{:client \"c\", :fence 3}"),
+        released(1),
+        acquired(2, "{:client \"d\", :fence 3}")
+    ]));
+    assert!(
+        judge(&[acquired(1, "nil"), released(1)]) && !judge(&[acquired(1, "nil"), released(2)]),
+        "only the holder releases"
+    );
     assert!(!judge(&[acquired(1, "true"), acquired(1, "true")]), "it is not reentrant");
 }

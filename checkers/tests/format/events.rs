@@ -18,7 +18,10 @@ fn events_stand_in_lines_in_an_array_or_over_several_lines() {
     let lines = EVENTS.join("\n");
     let pretty = lines.replace(",\"", ",\n  \"").replace('{', "{\n  ").replace('}', "\n}");
     let recorded = read(&Register::default(), &lines).unwrap();
-    assert_eq!((recorded.history.operations().len(), recorded.skipped, &*recorded.lines), (2, 1, &[1, 4][..]));
+    assert_eq!(
+        (recorded.history.operations().len(), recorded.skipped, &*recorded.lines),
+        (2, 1, &[1, 4][..])
+    );
     for wrapped in [
         format!("[\n{}\n]\n", EVENTS.join(",\n")),
         format!("[{}]", EVENTS.join(", ")),
@@ -27,7 +30,11 @@ fn events_stand_in_lines_in_an_array_or_over_several_lines() {
         format!("[{}]", pretty.replace("\n}\n{", "\n},\n{")),
         format!("{{\"meta\":{{\"model\":\"register\"}}}}\n{lines}"),
     ] {
-        assert_eq!(read(&Register::default(), &wrapped).unwrap().history, recorded.history, "{wrapped}");
+        assert_eq!(
+            read(&Register::default(), &wrapped).unwrap().history,
+            recorded.history,
+            "{wrapped}"
+        );
         assert!(judge(&Register::default(), &wrapped));
         let forgotten = wrapped
             .replace("\"value\":1,\"time\":40", "\"value\":2,\"time\":40")
@@ -41,16 +48,20 @@ fn events_stand_in_lines_in_an_array_or_over_several_lines() {
 fn times_may_be_what_only_people_compare() {
     let events = EVENTS.join("\n");
     for time in ["1767225600.25", "\"2026-01-01T00:00:00Z\"", "null", "1e3"] {
-        let other =
-            events.replace("\"time\":10", &format!("\"time\":{time}")).replace("invoke", "INVOKE").replace("\"ok\"", "\"Ok\"");
+        let other = events
+            .replace("\"time\":10", &format!("\"time\":{time}"))
+            .replace("invoke", "INVOKE")
+            .replace("\"ok\"", "\"Ok\"");
         assert!(judge(&Register::default(), &other.replace("read", "Read")), "{other}");
     }
 }
 
 #[test]
 fn operations_may_stand_in_an_array_too() {
-    let operations =
-        [r#"{"i":0,"c":0,"f":"put","k":"x","a":1,"t0":0,"t1":1}"#, r#"{"i":1,"c":0,"f":"get","k":"x","t0":2,"t1":3,"out":1}"#];
+    let operations = [
+        r#"{"i":0,"c":0,"f":"put","k":"x","a":1,"t0":0,"t1":1}"#,
+        r#"{"i":1,"c":0,"f":"get","k":"x","t0":2,"t1":3,"out":1}"#,
+    ];
     let array = format!("[{}]", operations.join(",\n"));
     assert_eq!(read(&Kv, &array).unwrap(), read(&Kv, &operations.join("\n")).unwrap());
 }
@@ -62,19 +73,25 @@ fn what_is_wrong_with_events_is_said_in_json() {
             format!("{}\n{{\"process\":1,\"type\":\"begin\",\"f\":\"read\"}}", EVENTS[0]),
             "2:1: found type begin, expected invoke, ok, fail or info",
         ),
-        (format!("{}\n{{\"process\":1,\"f\":\"read\"}}", EVENTS[0]), "2:1: found no `type`, expected it in every map"),
+        (
+            format!("{}\n{{\"process\":1,\"f\":\"read\"}}", EVENTS[0]),
+            "2:1: found no `type`, expected it in every map",
+        ),
         (
             format!("[{},\n{{\"process\":1", EVENTS[0]),
-            "2:1: found the end of the file inside of an object, expected `}`: is the file cut off?",
+            "2:1: found the end of the file inside of an object, expected `}`: is the file cut \
+             off?",
         ),
         (
             format!("[{},\n", EVENTS[0]),
-            "2:1: found the end of the file inside of the array that began at line 1, expected `]`: is the file cut off?",
+            "2:1: found the end of the file inside of the array that began at line 1, expected \
+             `]`: is the file cut off?",
         ),
         (format!("[{}\n, 7]", EVENTS[0]), "2:1: found `7`, expected an object"),
         (
             format!("{}\n{{\"process\":1,\n", EVENTS[0]),
-            "2:12: found the end of the line inside of an object, expected a whole object: is the file cut off?",
+            "2:12: found the end of the line inside of an object, expected a whole object: is the \
+             file cut off?",
         ),
     ] {
         let error = read(&Register::default(), &text).unwrap_err().to_string();
@@ -82,7 +99,8 @@ fn what_is_wrong_with_events_is_said_in_json() {
     }
 }
 
-/// Some recorders write both events after the operation has returned. Others write one file per client.
+/// Some recorders write both events after the operation has returned. Others write one file per
+/// client.
 #[test]
 fn times_can_give_the_order() {
     let file = [
@@ -99,7 +117,13 @@ fn times_can_give_the_order() {
     let runs = read(&file).unwrap();
     assert!(is_legal(&register, &runs[0].recorded));
     assert_eq!(runs[0].recorded.lines, [3, 1], "in the order of invocations");
-    assert!(!is_legal(&register, &read(&file.replace("\"time\":10", "\"time\":14")).unwrap()[0].recorded));
+    assert!(!is_legal(
+        &register,
+        &read(&file.replace("\"time\":10", "\"time\":14")).unwrap()[0].recorded
+    ));
     let error = read(&file.replace(",\"time\":10", "")).unwrap_err().to_string();
-    assert!(error.starts_with("file:3:1: found no `time`, expected a time in every map"), "{error}");
+    assert!(
+        error.starts_with("file:3:1: found no `time`, expected a time in every map"),
+        "{error}"
+    );
 }

@@ -5,12 +5,21 @@ use squall_checkers::linearizability::{Limits, Verdict};
 
 /// Judges operations that come one after the other.
 fn judged(model: &str, initial: Option<&str>, operations: &[&str]) -> Result<bool, UnknownModel> {
-    let line = |(at, rest): (usize, &&str)| format!("{{\"i\":{at},\"c\":0,\"t0\":{},\"t1\":{},{rest}}}\n", 2 * at, 2 * at + 1);
+    let line = |(at, rest): (usize, &&str)| {
+        format!("{{\"i\":{at},\"c\":0,\"t0\":{},\"t1\":{},{rest}}}\n", 2 * at, 2 * at + 1)
+    };
     let text: String = operations.iter().enumerate().map(line).collect();
     let (initial, mut is_legal) = (initial.map(|initial| initial.to_owned().into()), false);
-    let read = read_untyped(model, initial, "f", text.clone().into(), &ReadOptions::default(), &mut |runs| {
-        is_legal = matches!(runs[0].check(Limits::default(), &mut |_| {}), Verdict::Ok(_));
-    });
+    let read = read_untyped(
+        model,
+        initial,
+        "f",
+        text.clone().into(),
+        &ReadOptions::default(),
+        &mut |runs| {
+            is_legal = matches!(runs[0].check(Limits::default(), &mut |_| {}), Verdict::Ok(_));
+        },
+    );
     match read {
         Ok(()) => Ok(is_legal),
         Err(ReadError::Model(unknown)) => Err(unknown),
@@ -26,7 +35,12 @@ fn is_legal(model: &str, initial: &str, operations: &[&str]) -> Result<bool, Unk
 const BEGUN: [(&str, &str, &str, &str); 17] = [
     ("register", "7", r#""f":"read","out":7"#, r#""f":"read","out":null"#),
     ("register", "[1]", r#""f":"read","out":"[1]""#, r#""f":"read","out":1"#),
-    ("cas-register", "a", r#""f":"cas","a":"a","b":2,"out":true"#, r#""f":"cas","a":"b","b":2,"out":true"#),
+    (
+        "cas-register",
+        "a",
+        r#""f":"cas","a":"a","b":2,"out":true"#,
+        r#""f":"cas","a":"b","b":2,"out":true"#,
+    ),
     ("kv", "7", r#""f":"get","k":"x","out":7"#, r#""f":"get","k":"x","out":null"#),
     ("kv", "a b", r#""f":"get","k":"x","out":"a b""#, r#""f":"get","k":"x","out":null"#),
     ("kv", r#"{"x":"7"}"#, r#""f":"get","k":"x","out":7"#, r#""f":"get","k":"y","out":7"#),
@@ -39,15 +53,28 @@ const BEGUN: [(&str, &str, &str, &str); 17] = [
     ("lock", "true", r#""f":"release","a":9"#, r#""f":"acquire","out":1"#),
     ("lock", "null", r#""f":"acquire","out":1"#, r#""f":"release","a":1"#),
     ("owned-lock", "4", r#""f":"release","a":4"#, r#""f":"release""#),
-    ("owned-lock", r#"{"k":"a"}"#, r#""f":"release","k":"k","a":"a""#, r#""f":"release","k":"j","a":"a""#),
+    (
+        "owned-lock",
+        r#"{"k":"a"}"#,
+        r#""f":"release","k":"k","a":"a""#,
+        r#""f":"release","k":"j","a":"a""#,
+    ),
     ("reentrant-lock", "0", r#""f":"acquire""#, r#""f":"acquire","a":1"#),
 ];
 
 #[test]
 fn every_model_begins_as_it_is_told() {
     for (model, initial, possible, impossible) in BEGUN {
-        assert_eq!(is_legal(model, initial, &[possible]), Ok(true), "{model} {initial}: {possible}");
-        assert_eq!(is_legal(model, initial, &[impossible]), Ok(false), "{model} {initial}: {impossible}");
+        assert_eq!(
+            is_legal(model, initial, &[possible]),
+            Ok(true),
+            "{model} {initial}: {possible}"
+        );
+        assert_eq!(
+            is_legal(model, initial, &[impossible]),
+            Ok(false),
+            "{model} {initial}: {impossible}"
+        );
     }
     for model in MODELS {
         assert!(BEGUN.iter().any(|(name, ..)| name == model), "{model}");
@@ -65,10 +92,18 @@ fn what_a_model_does_not_take_is_refused_with_what_it_takes() {
         ("queue", "[1,", "\"[1,\"", "a list of the values, the oldest first"),
         ("queue", r#"{"k":[1],"j":2}"#, "2", "a list of the values, the oldest first"),
         ("unordered-queue", "true", "true", "a list of all values"),
-        ("lock", "-1", "-1", "the token of the holder, true (held, with an unknown one) or null (free)"),
+        (
+            "lock",
+            "-1",
+            "-1",
+            "the token of the holder, true (held, with an unknown one) or null (free)",
+        ),
     ] {
         let error = is_legal(model, initial, &[]).unwrap_err().to_string();
-        let expected = format!("found {found} as the initial state of the model `{model}`, expected {expected}; {example}");
+        let expected = format!(
+            "found {found} as the initial state of the model `{model}`, expected {expected}; \
+             {example}"
+        );
         assert_eq!(error, expected);
     }
 }
@@ -77,8 +112,15 @@ fn what_a_model_does_not_take_is_refused_with_what_it_takes() {
 fn transactions_are_refused_by_name_with_where_to_go() {
     for name in ["txn", "list-append", "rw-register"] {
         let error = judged(name, None, &[]).unwrap_err().to_string();
-        assert!(error.starts_with(&format!("found model `{name}`")) && error.contains("by Elle"), "{error}");
+        assert!(
+            error.starts_with(&format!("found model `{name}`")) && error.contains("by Elle"),
+            "{error}"
+        );
     }
     let error = judged("\u{1b}[2J", None, &[]).unwrap_err().to_string();
-    assert!(error.starts_with("found model `\\u{1b}[2J`, expected one of: register, ") && !error.contains("Elle"), "{error}");
+    assert!(
+        error.starts_with("found model `\\u{1b}[2J`, expected one of: register, ")
+            && !error.contains("Elle"),
+        "{error}"
+    );
 }

@@ -26,7 +26,8 @@ INFO  jepsen.util - 6\t:ok\t:read\t0
 #[test]
 fn old_logs_are_read_and_what_is_no_operation_is_counted() {
     let recorded = read(&CasRegister::default(), OLD).unwrap();
-    let outcomes: Vec<_> = recorded.history.operations().iter().map(|operation| operation.outcome.clone()).collect();
+    let outcomes: Vec<_> =
+        recorded.history.operations().iter().map(|operation| operation.outcome.clone()).collect();
     let ok = Outcome::Ok;
     let expected = [
         ok(Output::Done),
@@ -77,25 +78,32 @@ fn whatever_stands_in_front_is_not_looked_at() {
     ] {
         let new = OLD.replace("INFO  jepsen.util -", front);
         assert_eq!(read(&CasRegister::default(), &new).unwrap(), old, "{front}");
-        let asked_for = read_as(&CasRegister::default(), "log", new.as_bytes(), Some(Format::JepsenLog)).unwrap();
+        let asked_for =
+            read_as(&CasRegister::default(), "log", new.as_bytes(), Some(Format::JepsenLog))
+                .unwrap();
         assert_eq!(asked_for, old);
     }
 }
 
 #[test]
 fn history_txt_is_the_log_without_its_prefix() {
-    let lines: Vec<&str> = OLD.lines().filter_map(|line| line.strip_prefix("INFO  jepsen.util - ")).collect();
+    let lines: Vec<&str> =
+        OLD.lines().filter_map(|line| line.strip_prefix("INFO  jepsen.util - ")).collect();
     let text = lines.join("\n") + "\n";
     let recorded = read(&CasRegister::default(), &text).unwrap();
     assert_eq!(recorded.history, read(&CasRegister::default(), OLD).unwrap().history);
     assert_eq!(recorded.skipped, 1, "the nemesis");
-    assert_eq!(read(&CasRegister::default(), &text.replace('\t', "   ").replace('\n', "\r\n")).unwrap(), recorded);
+    assert_eq!(
+        read(&CasRegister::default(), &text.replace('\t', "   ").replace('\n', "\r\n")).unwrap(),
+        recorded
+    );
     for (cut, message) in [
         ("6\t:o", "type :o, expected :invoke, :ok, :fail or :info"),
         ("6\t:ok\t:read", "the end of the line, expected a value: is the file cut off?"),
         ("hello", "a line without an operation, expected process, type, operation and value"),
     ] {
-        let error = read(&CasRegister::default(), &text.replace("6\t:ok\t:read\t0", cut)).unwrap_err();
+        let error =
+            read(&CasRegister::default(), &text.replace("6\t:ok\t:read\t0", cut)).unwrap_err();
         assert_eq!(error.to_string(), format!("file:{}:1: found {message}", lines.len()));
     }
 }
@@ -104,7 +112,12 @@ fn history_txt_is_the_log_without_its_prefix() {
 #[test]
 fn errors_are_free_text() {
     let file = |front: &str, write: &str, read: &str| {
-        format!("{front}0\t:invoke\t:write\t1\n{front}0\t{write}\n{front}1\t:invoke\t:read\tnil\n{front}1\t:ok\t:read\t{read}\n")
+        format!(
+            "{front}0\t:invoke\t:write\t1\n\
+             {front}0\t{write}\n\
+             {front}1\t:invoke\t:read\tnil\n\
+             {front}1\t:ok\t:read\t{read}\n"
+        )
     };
     let model = CasRegister::default();
     for front in ["", "2026-01-21 16:00:00,042{GMT}\tINFO\t[jepsen worker 3] jepsen.print: "] {
@@ -117,12 +130,23 @@ fn errors_are_free_text() {
             "#",
         ] {
             for info in ["", "1\t"].map(|value| format!(":info\t:write\t{value}{error}")) {
-                assert!(judge(&model, &file(front, &info, "1")) && judge(&model, &file(front, &info, "nil")), "{info}");
+                assert!(
+                    judge(&model, &file(front, &info, "1"))
+                        && judge(&model, &file(front, &info, "nil")),
+                    "{info}"
+                );
             }
             let ok = format!(":ok\t:write\t1\t{error}");
-            assert!(judge(&model, &file(front, &ok, "1")) && !judge(&model, &file(front, &ok, "nil")), "{ok}");
+            assert!(
+                judge(&model, &file(front, &ok, "1")) && !judge(&model, &file(front, &ok, "nil")),
+                "{ok}"
+            );
             let fail = format!(":fail\t:write\t1\t{error}");
-            assert!(!judge(&model, &file(front, &fail, "1")) && judge(&model, &file(front, &fail, "nil")), "{fail}");
+            assert!(
+                !judge(&model, &file(front, &fail, "1"))
+                    && judge(&model, &file(front, &fail, "nil")),
+                "{fail}"
+            );
         }
     }
 }
@@ -130,5 +154,8 @@ fn errors_are_free_text() {
 #[test]
 fn a_log_without_a_last_newline_is_whole_if_its_last_line_is_an_operation() {
     let cut = OLD.trim_end();
-    assert_eq!(read(&CasRegister::default(), cut).unwrap(), read(&CasRegister::default(), OLD).unwrap());
+    assert_eq!(
+        read(&CasRegister::default(), cut).unwrap(),
+        read(&CasRegister::default(), OLD).unwrap()
+    );
 }

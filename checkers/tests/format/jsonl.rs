@@ -7,7 +7,8 @@ use squall_checkers::history::{Operation, Outcome};
 use squall_checkers::model::kv::{Input, Kv, Output};
 use squall_checkers::model::{append_list, counter, lock, queue, register, set};
 
-/// A file as the generator of the shared histories writes it. Much of its meta line is for people only.
+/// A file as the generator of the shared histories writes it. Much of its meta line is for people
+/// only.
 const GENERATED: &str = r#"{"meta": {"ops": 5, "clients": 2, "keys": 1, "values": "uniq", "unknown_ppm": 0, "seed": 12, "long_unknown": 5000.0, "fault": null, "fault_at": 0.5, "expect": "ok", "unknown": 1}}
 {"i":0,"c":0,"f":"get","k":3,"t0":0,"t1":2,"out":"","w":1}
 {"i":1,"c":1,"f":"put","k":3,"a":"v1;","t0":3,"t1":null,"w":7}
@@ -36,14 +37,20 @@ fn generated_files_are_read_with_their_witness() {
     assert_eq!(recorded.witness, [1, 7, 5, 9, 12].map(Some));
     assert_eq!((recorded.lines, recorded.skipped), (vec![2, 3, 4, 5, 6], 0));
     assert!(judge(&Kv, GENERATED));
-    assert!(!judge(&Kv, &GENERATED.replace("\"out\":false", "\"out\":true")), "it was not empty any more");
+    assert!(
+        !judge(&Kv, &GENERATED.replace("\"out\":false", "\"out\":true")),
+        "it was not empty any more"
+    );
     assert_eq!(jsonl::model(GENERATED), None);
 }
 
 #[test]
 fn a_file_says_whether_empty_is_absent() {
     let get = |absent: &str| {
-        format!("{{\"meta\":{{{absent}}}}}\n{{\"i\":0,\"c\":0,\"f\":\"get\",\"k\":\"k\",\"t0\":0,\"t1\":1,\"out\":\"\"}}\n")
+        format!(
+            "{{\"meta\":{{{absent}}}}}\n\
+             {{\"i\":0,\"c\":0,\"f\":\"get\",\"k\":\"k\",\"t0\":0,\"t1\":1,\"out\":\"\"}}\n"
+        )
     };
     assert!(judge(&Kv, &get("")));
     assert!(!judge(&Kv, &get("\"absent\":\"null\"")), "nobody wrote an empty value");
@@ -51,7 +58,8 @@ fn a_file_says_whether_empty_is_absent() {
     let error = read(&Kv, put).unwrap_err().to_string();
     assert_eq!(
         error,
-        "file:1:1: found no value, or an empty one, expected a value; an empty one means that there is nothing, unless the meta line has \"absent\":\"null\""
+        "file:1:1: found no value, or an empty one, expected a value; an empty one means that \
+         there is nothing, unless the meta line has \"absent\":\"null\""
     );
     assert!(judge(&Kv, &format!("{{\"meta\":{{\"absent\":\"null\"}}}}\n{put}\n")));
 }
@@ -60,7 +68,8 @@ fn a_file_says_whether_empty_is_absent() {
 fn failed_operations_had_no_effect_and_unknown_ones_may_have() {
     let file = |put: &str, out: &str| {
         format!(
-            "{{\"i\":0,\"c\":0,\"f\":\"write\",\"a\":1,\"t0\":0,{put}}}\n{{\"i\":1,\"c\":1,\"f\":\"read\",\"t0\":5,\"t1\":6,\"out\":{out}}}\n"
+            "{{\"i\":0,\"c\":0,\"f\":\"write\",\"a\":1,\"t0\":0,{put}}}\n\
+             {{\"i\":1,\"c\":1,\"f\":\"read\",\"t0\":5,\"t1\":6,\"out\":{out}}}\n"
         )
     };
     let judge = |put, out| judge(&register::Register::default(), &file(put, out));
@@ -73,7 +82,9 @@ fn failed_operations_had_no_effect_and_unknown_ones_may_have() {
 /// One legal and one illegal history for each of the other models.
 #[test]
 fn every_model_has_a_spelling() {
-    let line = |id: usize, rest: &str| format!("{{\"i\":{id},\"c\":0,{rest},\"t0\":{},\"t1\":{}", 2 * id, 2 * id + 1);
+    let line = |id: usize, rest: &str| {
+        format!("{{\"i\":{id},\"c\":0,{rest},\"t0\":{},\"t1\":{}", 2 * id, 2 * id + 1)
+    };
     let file = |calls: &[(&str, &str)]| {
         let lines = calls.iter().enumerate();
         lines
@@ -84,9 +95,16 @@ fn every_model_has_a_spelling() {
             .collect::<String>()
     };
     let list = |read| {
-        file(&[(r#""f":"append","k":"l","a":1"#, ""), (r#""f":"append","k":"l","a":"2""#, ""), (r#""f":"read","k":"l""#, read)])
+        file(&[
+            (r#""f":"append","k":"l","a":1"#, ""),
+            (r#""f":"append","k":"l","a":"2""#, ""),
+            (r#""f":"read","k":"l""#, read),
+        ])
     };
-    assert!(judge(&append_list::AppendList, &list("[1,2]")) && !judge(&append_list::AppendList, &list("[2,1]")));
+    assert!(
+        judge(&append_list::AppendList, &list("[1,2]"))
+            && !judge(&append_list::AppendList, &list("[2,1]"))
+    );
     let set = |read| {
         file(&[
             (r#""f":"add","a":"x""#, "true"),
@@ -96,9 +114,17 @@ fn every_model_has_a_spelling() {
         ])
     };
     assert!(judge(&set::Set, &set("[\"x\"]")) && !judge(&set::Set, &set("[]")));
-    let counter = |read| file(&[(r#""f":"add","a":-3"#, ""), (r#""f":"add","a":5"#, "2"), (r#""f":"read""#, read)]);
+    let counter = |read| {
+        file(&[(r#""f":"add","a":-3"#, ""), (r#""f":"add","a":5"#, "2"), (r#""f":"read""#, read)])
+    };
     assert!(judge(&counter::Counter, &counter("2")) && !judge(&counter::Counter, &counter("0")));
-    let queue = |out| file(&[(r#""f":"enqueue","a":"x""#, ""), (r#""f":"dequeue""#, "\"x\""), (r#""f":"dequeue""#, out)]);
+    let queue = |out| {
+        file(&[
+            (r#""f":"enqueue","a":"x""#, ""),
+            (r#""f":"dequeue""#, "\"x\""),
+            (r#""f":"dequeue""#, out),
+        ])
+    };
     assert!(judge(&queue::Queue, &queue("null")) && !judge(&queue::Queue, &queue("\"x\"")));
     let lock = |out| {
         file(&[
@@ -111,7 +137,8 @@ fn every_model_has_a_spelling() {
     assert!(judge(&lock::Lock, &lock("18446744073709551615")) && !judge(&lock::Lock, &lock("7")));
 }
 
-/// A recorder may write an operation only when it returns. A store need not report whether a delete found a value.
+/// A recorder may write an operation only when it returns. A store need not report whether a delete
+/// found a value.
 #[test]
 fn lines_may_come_in_any_order_and_a_delete_without_an_answer() {
     let file = |seen: &str| {
@@ -132,6 +159,7 @@ fn the_meta_line_is_optional_and_may_name_the_model() {
     assert_eq!(jsonl::model(""), None);
     let blank_lines = format!("\n{}\n\n", GENERATED.replace("\"ops\": 5, ", ""));
     assert!(judge(&Kv, &blank_lines));
-    let by_name = format::read(&Kv, "file", GENERATED.as_bytes(), Some(format::Format::Jsonl)).unwrap();
+    let by_name =
+        format::read(&Kv, "file", GENERATED.as_bytes(), Some(format::Format::Jsonl)).unwrap();
     assert_eq!(by_name, read(&Kv, GENERATED).unwrap());
 }

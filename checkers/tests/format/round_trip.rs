@@ -6,7 +6,9 @@ use proptest::prelude::*;
 use squall_checkers::format::spelling::Spelling;
 use squall_checkers::format::{jsonl, read};
 use squall_checkers::history::{History, Operation, Outcome};
-use squall_checkers::model::{append_list, cas_register, counter, kv, lock, owned_lock, queue, register, set, unordered_queue};
+use squall_checkers::model::{
+    append_list, cas_register, counter, kv, lock, owned_lock, queue, register, set, unordered_queue,
+};
 
 /// An operation and its outcome: unknown (`None`), failed (`Some(None)`), or an answer.
 type Call<I, O> = (I, Option<Option<O>>);
@@ -27,26 +29,38 @@ where
         Operation { id: id ^ 1, client: id % 3, input, outcome, invoked_at: 2 * id, returned_at }
     };
     let operations: Vec<_> = (0..).zip(calls).map(operation).collect();
-    let witness: Vec<_> = operations.iter().map(|operation| (operation.id % 3 != 0).then_some(operation.id)).collect();
+    let witness: Vec<_> = operations
+        .iter()
+        .map(|operation| (operation.id % 3 != 0).then_some(operation.id))
+        .collect();
     let history = History::new(operations).expect("it is well-formed");
     let text = jsonl::write(model, "any", &history, &witness);
-    let back = read(model, "back", text.as_bytes(), None).unwrap_or_else(|error| panic!("{error}\n{text}"));
+    let back = read(model, "back", text.as_bytes(), None)
+        .unwrap_or_else(|error| panic!("{error}\n{text}"));
     assert_eq!(back.history, history, "{text}");
     assert_eq!(back.witness, witness, "{text}");
 }
 
 fn any_bytes() -> impl Strategy<Value = Bytes> {
-    prop_oneof![vec(any::<u8>(), 0..6).prop_map(Bytes::from), "[a-c0-9\"\\\\\n]{0,3}".prop_map(Bytes::from)]
+    prop_oneof![
+        vec(any::<u8>(), 0..6).prop_map(Bytes::from),
+        "[a-c0-9\"\\\\\n]{0,3}".prop_map(Bytes::from)
+    ]
 }
 
 /// Operations with arbitrary outcomes.
-fn any_of<I, O, S>(input: impl Strategy<Value = I>, answer: impl Fn(I) -> S) -> impl Strategy<Value = Vec<Call<I, O>>>
+fn any_of<I, O, S>(
+    input: impl Strategy<Value = I>,
+    answer: impl Fn(I) -> S,
+) -> impl Strategy<Value = Vec<Call<I, O>>>
 where
     I: Clone + std::fmt::Debug,
     O: Clone + std::fmt::Debug,
     S: Strategy<Value = O>,
 {
-    let call = input.prop_flat_map(move |input| (Just(input.clone()), proptest::option::of(proptest::option::of(answer(input)))));
+    let call = input.prop_flat_map(move |input| {
+        (Just(input.clone()), proptest::option::of(proptest::option::of(answer(input))))
+    });
     vec(call, 1..8)
 }
 
@@ -73,7 +87,9 @@ proptest! {
 
     #[test]
     fn cas_registers(calls in any_of(
-        (any_bytes(), some_bytes(), some_bytes()).prop_map(|(key, expected, value)| cas_register::Input {
+        (
+            any_bytes(), some_bytes(), some_bytes()
+        ).prop_map(|(key, expected, value)| cas_register::Input {
             key,
             action: match (expected, value) {
                 (None, None) => cas_register::Action::Read,
@@ -105,7 +121,8 @@ proptest! {
         |input| some_bytes().prop_map(move |value| match input {
             kv::Input::Get { .. } => kv::Output::Value(value),
             kv::Input::Put { .. } | kv::Input::Append { .. } => kv::Output::Done,
-            kv::Input::Cas { .. } | kv::Input::Delete { .. } => kv::Output::Changed(value.is_some()),
+            kv::Input::Cas { .. } | kv::Input::Delete { .. } =>
+                kv::Output::Changed(value.is_some()),
         }),
     )) {
         comes_back(&kv::Kv, calls);
@@ -115,7 +132,9 @@ proptest! {
     fn lists(calls in any_of(
         (any_bytes(), some_bytes()).prop_map(|(key, element)| append_list::Input {
             key,
-            action: element.map_or(append_list::Action::Read, |element| append_list::Action::Append { element }),
+            action: element.map_or(
+                append_list::Action::Read, |element| append_list::Action::Append { element }
+            ),
         }),
         |input| vec(any_bytes(), 0..3).prop_map(move |elements| match input.action {
             append_list::Action::Read => append_list::Output::Elements(elements),
@@ -136,8 +155,11 @@ proptest! {
                 _ => set::Action::Read,
             },
         }),
-        |input| (vec(any_bytes(), 0..3), proptest::option::of(any::<bool>())).prop_map(move |(elements, flag)| match input.action {
-            set::Action::Add { .. } | set::Action::Remove { .. } => flag.map_or(set::Output::Done, set::Output::Changed),
+        |input| (
+            vec(any_bytes(), 0..3), proptest::option::of(any::<bool>())
+        ).prop_map(move |(elements, flag)| match input.action {
+            set::Action::Add { .. } | set::Action::Remove { .. } =>
+                flag.map_or(set::Output::Done, set::Output::Changed),
             set::Action::Contains { .. } => set::Output::Contains(flag.is_some()),
             set::Action::Read => set::Output::Elements(elements.into_iter().collect()),
         }),
@@ -176,11 +198,15 @@ proptest! {
 
     #[test]
     fn locks(calls in any_of(
-        (any_bytes(), proptest::option::of(proptest::option::of(any::<u64>()))).prop_map(|(key, token)| lock::Input {
+        (
+            any_bytes(), proptest::option::of(proptest::option::of(any::<u64>()))
+        ).prop_map(|(key, token)| lock::Input {
             key,
             action: token.map_or(lock::Action::Acquire, |token| lock::Action::Release { token }),
         }),
-        |input| (proptest::option::of(any::<u64>()), any::<bool>()).prop_map(move |(token, is_right)| match (&input.action, is_right) {
+        |input| (
+            proptest::option::of(any::<u64>()), any::<bool>()
+        ).prop_map(move |(token, is_right)| match (&input.action, is_right) {
             (lock::Action::Acquire, true) => lock::Output::Acquired(token),
             (lock::Action::Acquire, false) => lock::Output::Busy,
             (lock::Action::Release { .. }, true) => lock::Output::Released,
@@ -192,12 +218,17 @@ proptest! {
 
     #[test]
     fn owned_locks(calls in any_of(
-        (any_bytes(), any_bytes(), any::<bool>()).prop_map(|(key, owner, acquires)| owned_lock::Input {
+        (
+            any_bytes(), any_bytes(), any::<bool>()
+        ).prop_map(|(key, owner, acquires)| owned_lock::Input {
             key,
             owner,
-            action: if acquires { owned_lock::Action::Acquire } else { owned_lock::Action::Release },
+            action:
+                if acquires { owned_lock::Action::Acquire } else { owned_lock::Action::Release },
         }),
-        |input| (proptest::option::of(any::<u64>()), any::<bool>()).prop_map(move |(token, is_right)| match (input.action, is_right) {
+        |input| (
+            proptest::option::of(any::<u64>()), any::<bool>()
+        ).prop_map(move |(token, is_right)| match (input.action, is_right) {
             (owned_lock::Action::Acquire, true) => owned_lock::Output::Acquired(token),
             (owned_lock::Action::Acquire, false) => owned_lock::Output::Busy,
             (owned_lock::Action::Release, true) => owned_lock::Output::Released,

@@ -31,7 +31,10 @@ fn only_the_order_of_times_counts() {
     for (earlier, later) in ORDERED {
         assert!(!judge(&Register::default(), &lines(earlier, later)), "{earlier} {later}");
         assert!(judge(&Register::default(), &lines(later, earlier)), "{earlier} {later}");
-        assert!(judge(&Register::default(), &lines(later, later)), "equal times are concurrent: {later}");
+        assert!(
+            judge(&Register::default(), &lines(later, later)),
+            "equal times are concurrent: {later}"
+        );
     }
 }
 
@@ -43,7 +46,10 @@ fn such_times_give_the_order_of_events_too() {
             "{{:process 0 :type :invoke :f :write :value 1 :time {written}}} {{:process 0 :type :ok :f :write :time {written}}}
              {{:process 1 :type :invoke :f :read :time {read}}} {{:process 1 :type :ok :f :read :time {read}}}"
         );
-        is_legal(&Register::default(), &read_all(&Register::default(), "file", text.as_bytes(), &options).unwrap()[0].recorded)
+        is_legal(
+            &Register::default(),
+            &read_all(&Register::default(), "file", text.as_bytes(), &options).unwrap()[0].recorded,
+        )
     };
     for (earlier, later) in ORDERED {
         assert!(!judge(earlier, later) && judge(later, earlier), "{earlier} {later}");
@@ -55,12 +61,20 @@ fn errors_have_the_times_of_the_file() {
     let refused = |text: &str| read(&Register::default(), text).unwrap_err().to_string();
     let overlapping = r#"{"i":0,"c":0,"f":"write","a":1,"t0":0.5,"t1":2.25}
                          {"i":1,"c":0,"f":"write","a":2,"t0":1.5,"t1":3}"#;
-    let message =
-        "file:2:1: found a second invocation of client 0 at 1.5, expected its operation of line 1 to return first, at 2.25";
+    let message = "file:2:1: found a second invocation of client 0 at 1.5, expected its operation \
+                   of line 1 to return first, at 2.25";
     assert_eq!(refused(overlapping), message);
-    assert_eq!(refused(&overlapping.replace("2.25", "0.25")), "file:1:1: found `t1` 0.25, expected `t0`, 0.5, or later");
+    assert_eq!(
+        refused(&overlapping.replace("2.25", "0.25")),
+        "file:1:1: found `t1` 0.25, expected `t0`, 0.5, or later"
+    );
     for time in ["\"noon\"", "\"2026-13-01T00:00:00Z\"", "1e99", "true"] {
         let error = refused(&overlapping.replace("1.5", time));
-        assert!(error.starts_with(&format!("file:2:1: found {time}, expected a time as `t0`: a number, or a date")), "{error}");
+        assert!(
+            error.starts_with(&format!(
+                "file:2:1: found {time}, expected a time as `t0`: a number, or a date"
+            )),
+            "{error}"
+        );
     }
 }

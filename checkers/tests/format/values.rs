@@ -10,7 +10,10 @@ use squall_checkers::model::set::Set;
 /// One operation after the other, each with its name, its argument and its answer.
 fn edn(operations: &[(&str, &str, &str)]) -> String {
     let maps = |(f, asked, answer): &(&str, &str, &str)| {
-        format!("{{:process 0 :type :invoke :f :{f} :value {asked}}}\n{{:process 0 :type :ok :f :{f} :value {answer}}}\n")
+        format!(
+            "{{:process 0 :type :invoke :f :{f} :value {asked}}}\n\
+             {{:process 0 :type :ok :f :{f} :value {answer}}}\n"
+        )
     };
     operations.iter().map(maps).collect()
 }
@@ -40,15 +43,27 @@ fn values_of_edn_are_compared_by_their_meaning() {
         for (seen, is_legal) in [(same, true), (other, false)] {
             let register = edn(&[("write", written, same), ("read", "nil", seen)]);
             assert_eq!(judge(&Register::default(), &register), is_legal, "{register}");
-            let log = format!("0 :invoke :write {written}\n0 :ok :write {same}\n0 :invoke :read nil\n0 :ok :read {seen}\n");
+            let log = format!(
+                "0 :invoke :write {written}\n\
+                 0 :ok :write {same}\n\
+                 0 :invoke :read nil\n\
+                 0 :ok :read {seen}\n"
+            );
             assert_eq!(judge(&Register::default(), &log), is_legal, "{log}");
             let cas = format!("[{seen} {written}]");
-            let swapped = edn(&[("write", written, written), ("cas", &cas, &cas), ("read", "nil", same)]);
+            let swapped =
+                edn(&[("write", written, written), ("cas", &cas, &cas), ("read", "nil", same)]);
             assert_eq!(judge(&CasRegister::default(), &swapped), is_legal, "{swapped}");
             let queue = edn(&[("enqueue", written, written), ("dequeue", "nil", seen)]);
             assert_eq!(judge(&Queue, &queue), is_legal, "{queue}");
         }
-        assert!(judge(&Set, &edn(&[("add", written, written), ("read", "nil", &format!("#{{{same}}}"))])), "{written}");
+        assert!(
+            judge(
+                &Set,
+                &edn(&[("add", written, written), ("read", "nil", &format!("#{{{same}}}"))])
+            ),
+            "{written}"
+        );
     }
 }
 
@@ -81,23 +96,43 @@ fn values_of_json_are_compared_by_their_meaning() {
 
 #[test]
 fn a_pair_has_a_key_if_reads_have_one() {
-    let keyed = |seen| edn(&[("write", "[:x [1 2]]", "nil"), ("write", "[:y 3]", "nil"), ("read", "[:x nil]", seen)]);
-    assert!(judge(&Register::default(), &keyed("[:x [1 2]]")) && !judge(&Register::default(), &keyed("[:x 3]")));
-    let mixed =
-        edn(&[("read", "nil", "nil"), ("write", "[:x 1]", "nil"), ("read", "nil", "nil"), ("read", "[:x nil]", "[:x 1]")]);
+    let keyed = |seen| {
+        edn(&[
+            ("write", "[:x [1 2]]", "nil"),
+            ("write", "[:y 3]", "nil"),
+            ("read", "[:x nil]", seen),
+        ])
+    };
+    assert!(
+        judge(&Register::default(), &keyed("[:x [1 2]]"))
+            && !judge(&Register::default(), &keyed("[:x 3]"))
+    );
+    let mixed = edn(&[
+        ("read", "nil", "nil"),
+        ("write", "[:x 1]", "nil"),
+        ("read", "nil", "nil"),
+        ("read", "[:x nil]", "[:x 1]"),
+    ]);
     assert!(judge(&Register::default(), &mixed));
 }
 
 #[test]
 fn deep_json_is_refused() {
-    let deep = format!(r#"{{"i":0,"c":0,"f":"write","t0":0,"t1":1,"a":{}{}}}"#, "[".repeat(100_000), "]".repeat(100_000));
+    let deep = format!(
+        r#"{{"i":0,"c":0,"f":"write","t0":0,"t1":1,"a":{}{}}}"#,
+        "[".repeat(100_000),
+        "]".repeat(100_000)
+    );
     let error = read(&Register::default(), &deep).unwrap_err().to_string();
     assert!(error.contains("found values nested more than 64 levels deep"), "{error}");
 }
 
 #[test]
 fn nil_is_a_counter_that_nobody_has_added_to() {
-    assert!(judge(&Counter, &edn(&[("read", "nil", "nil"), ("add", "2", "2"), ("read", "nil", "2")])));
+    assert!(judge(
+        &Counter,
+        &edn(&[("read", "nil", "nil"), ("add", "2", "2"), ("read", "nil", "2")])
+    ));
     assert!(!judge(&Counter, &edn(&[("add", "2", "2"), ("read", "nil", "nil")])));
     assert!(judge(&Counter, &edn(&[("add", "2.0", "2.0"), ("read", "nil", "\"2\"")])));
 }

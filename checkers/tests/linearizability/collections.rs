@@ -1,5 +1,5 @@
-//! Collections in which no value is put in twice: every small history, and random ones. The decrease-and-conquer algorithm must
-//! agree with the twin, and must give a verdict often.
+//! Collections in which no value is put in twice: every small history, and random ones. The
+//! decrease-and-conquer algorithm must agree with the twin, and must give a verdict often.
 //!
 //! Not here: collections with repeated values (`models`).
 
@@ -15,7 +15,8 @@ use squall_checkers::model::{queue, set};
 
 const HISTORIES: u64 = 100_000;
 
-/// The number of linearizable and of other histories, and how many of each the decrease-and-conquer algorithm could judge.
+/// The number of linearizable and of other histories, and how many of each the decrease-and-conquer
+/// algorithm could judge.
 #[derive(Debug, Default)]
 struct Counts {
     legal: u64,
@@ -29,13 +30,17 @@ impl Counts {
         let is_legal = found.is_legal();
         self.legal += u64::from(is_legal);
         self.illegal += u64::from(!is_legal);
-        let is_conquered = found.by.iter().any(|(by, found)| *by == Algorithm::DecreaseAndConquer && found.is_some());
+        let is_conquered = found
+            .by
+            .iter()
+            .any(|(by, found)| *by == Algorithm::DecreaseAndConquer && found.is_some());
         self.conquered[usize::from(!is_legal)] += u64::from(is_conquered);
     }
 }
 
 fn random_histories<O: Drawn>(seed: u64, histories: u64) -> Counts {
-    let (mut random, mut twin, mut counts) = (Random(seed), Twin::<O>::default(), Counts::default());
+    let (mut random, mut twin, mut counts) =
+        (Random(seed), Twin::<O>::default(), Counts::default());
     for _ in 0..histories {
         let operations = draw_unique::<O>(&mut random, 10);
         counts.add(&mut twin, &operations);
@@ -68,8 +73,8 @@ fn random_histories_of_sets() {
     assert!(counts.illegal > sample(HISTORIES) / 5, "{counts:?}");
 }
 
-/// Either dequeue may have taken the value until one of them returned. The first one may have taken it before the queue was
-/// seen empty.
+/// Either dequeue may have taken the value until one of them returned. The first one may have taken
+/// it before the queue was seen empty.
 #[test]
 fn of_two_dequeues_of_one_value_the_second_to_return_is_blamed() {
     use queue::{Action, Input, Output};
@@ -95,7 +100,11 @@ fn of_two_dequeues_of_one_value_the_second_to_return_is_blamed() {
 }
 
 /// Every history of `count` operations from these calls, or one in `step` of them.
-fn every_history<O: Drawn>(calls: &[(O::Input, Outcome<O::Output>)], count: u32, step: usize) -> Counts {
+fn every_history<O: Drawn>(
+    calls: &[(O::Input, Outcome<O::Output>)],
+    count: u32,
+    step: usize,
+) -> Counts {
     let (mut twin, mut counts) = (Twin::<O>::default(), Counts::default());
     for intervals in interval_orders(count as usize) {
         for number in (0..calls.len().pow(count)).step_by(step) {
@@ -108,8 +117,12 @@ fn every_history<O: Drawn>(calls: &[(O::Input, Outcome<O::Output>)], count: u32,
 }
 
 /// Up to three operations on two keys, and four or five on one key.
-fn every_small_history<O: Drawn>(calls_on: impl Fn(&Bytes) -> Vec<(O::Input, Outcome<O::Output>)>, step: usize) {
-    let [one, both] = [&KEYS[..1], &KEYS[..]].map(|keys| keys.iter().flat_map(|key| calls_on(&bytes(key))).collect::<Vec<_>>());
+fn every_small_history<O: Drawn>(
+    calls_on: impl Fn(&Bytes) -> Vec<(O::Input, Outcome<O::Output>)>,
+    step: usize,
+) {
+    let [one, both] = [&KEYS[..1], &KEYS[..]]
+        .map(|keys| keys.iter().flat_map(|key| calls_on(&bytes(key))).collect::<Vec<_>>());
     for (count, step) in [(1, 1), (2, 1), (3, stride(1))] {
         every_history::<O>(&both, count, step);
     }
@@ -120,10 +133,14 @@ fn calls_of_queues(key: &Bytes) -> Vec<(queue::Input, Outcome<queue::Output>)> {
     use queue::{Action, Input, Output};
     let input = |action| Input { key: key.clone(), action };
     let enqueue = |value| input(Action::Enqueue { value: bytes(value) });
-    let dequeued = |value: Option<&str>| (input(Action::Dequeue), Outcome::Ok(Output::Dequeued(value.map(bytes))));
+    let dequeued = |value: Option<&str>| {
+        (input(Action::Dequeue), Outcome::Ok(Output::Dequeued(value.map(bytes))))
+    };
     let mut calls = vec![(input(Action::Dequeue), Outcome::Unknown), (enqueue("a"), Outcome::Fail)];
     for value in ["a", "b"] {
-        calls.extend([Outcome::Ok(Output::Done), Outcome::Unknown].map(|outcome| (enqueue(value), outcome)));
+        calls.extend(
+            [Outcome::Ok(Output::Done), Outcome::Unknown].map(|outcome| (enqueue(value), outcome)),
+        );
     }
     calls.extend([None, Some("a"), Some("b")].map(dequeued));
     calls
@@ -144,7 +161,11 @@ fn calls_of_sets(key: &Bytes) -> Vec<(set::Input, Outcome<set::Output>)> {
         add(Action::Contains { element }, &[true, false].map(Output::Contains), false);
     }
     let seen = [&[][..], &["a"], &["b"], &["a", "b"]];
-    add(Action::Read, &seen.map(|seen| Output::Elements(seen.iter().copied().map(bytes).collect())), false);
+    add(
+        Action::Read,
+        &seen.map(|seen| Output::Elements(seen.iter().copied().map(bytes).collect())),
+        false,
+    );
     calls
 }
 

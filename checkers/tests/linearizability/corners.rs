@@ -1,6 +1,7 @@
 //! Hand-written histories, each with the only order that a rule must not lose.
 //!
-//! Random histories hardly ever look like these. Each one was constructed for a mutant that had survived the random ones.
+//! Random histories hardly ever look like these. Each one was constructed for a mutant that had
+//! survived the random ones.
 
 use super::generate::bytes;
 use super::{KvTwin, Op, compare, verdict};
@@ -53,20 +54,38 @@ fn is_legal(calls: &[Call]) -> bool {
     compare(&mut KvTwin::default(), &operations(calls)).is_legal()
 }
 
-/// The last read contradicts the compare-and-set, which is still pending. The first read is right until then.
+/// The last read contradicts the compare-and-set, which is still pending. The first read is right
+/// until then.
 #[test]
 fn a_contradiction_counts_from_its_later_answer_on() {
-    let calls = [put("a", 0, 1), append("b", 2, 3), cas(Some("ab"), "c", true, 4, 100), get("c", 5, 6), get("b", 7, 8)];
+    let calls = [
+        put("a", 0, 1),
+        append("b", 2, 3),
+        cas(Some("ab"), "c", true, 4, 100),
+        get("c", 5, 6),
+        get("b", 7, 8),
+    ];
     assert!(is_legal(&calls[..4]) && !is_legal(&calls));
-    assert!(matches!(verdict(&operations(&calls)), Verdict::Illegal(illegal) if illegal.operation == 4));
+    assert!(
+        matches!(verdict(&operations(&calls)), Verdict::Illegal(illegal) if illegal.operation == 4)
+    );
 }
 
 #[test]
 fn each_state_of_an_explanation_has_an_order_that_leads_there() {
     let operations = operations(&[put("a", 0, 1), put("b", 2, 10), get("z", 3, 4)]);
     let Verdict::Illegal(illegal) = verdict(&operations) else { panic!("nobody wrote z") };
-    let states = explain(&Kv, &History::new(operations).expect("it is well-formed"), &illegal, Limits::default()).states;
-    assert_eq!(states.iter().map(|reached| (&*reached.state, &*reached.after)).collect::<Vec<_>>(), [("\"a\"", &[0][..])]);
+    let states = explain(
+        &Kv,
+        &History::new(operations).expect("it is well-formed"),
+        &illegal,
+        Limits::default(),
+    )
+    .states;
+    assert_eq!(
+        states.iter().map(|reached| (&*reached.state, &*reached.after)).collect::<Vec<_>>(),
+        [("\"a\"", &[0][..])]
+    );
 }
 
 #[test]
@@ -82,8 +101,9 @@ pub fn all_have_an_order() {
     a_put_that_makes_way_for_a_refusal();
 }
 
-/// The put hides the first append, so that append need not take effect again. It must not stand in for the second append, which
-/// nothing hides. Otherwise there would be one append too many at the end.
+/// The put hides the first append, so that append need not take effect again. It must not stand in
+/// for the second append, which nothing hides. Otherwise there would be one append too many at the
+/// end.
 fn equal_appends_one_of_which_the_put_hid() {
     let two = [append("a", 0, 20), put("x", 1, 2), append("a", 3, 21), get("xa", 4, 5)];
     assert!(is_legal(&[&two[..], &[get("xa", 22, 23)]].concat()));
@@ -97,26 +117,37 @@ fn equal_appends_of_which_the_first_to_return_comes_first() {
     assert!(!is_legal(&[&two[..], &[get("a", 21, 22)]].concat()));
 }
 
-/// The second put of `x` finds `x`, so the compare-and-set does not seem to need it. But only this put leaves a place for `h`,
-/// which must take effect before the read.
+/// The second put of `x` finds `x`, so the compare-and-set does not seem to need it. But only this
+/// put leaves a place for `h`, which must take effect before the read.
 fn a_put_that_only_hides() {
-    let swapped = [put("x", 0, 1), maybe(put("x", 0, 2)), put("h", 3, 10), cas(Some("x"), "z", true, 3, 4)];
+    let swapped =
+        [put("x", 0, 1), maybe(put("x", 0, 2)), put("h", 3, 10), cas(Some("x"), "z", true, 3, 4)];
     assert!(is_legal(&[&swapped[..], &[get("z", 11, 12)]].concat()));
-    assert!(!is_legal(&[&swapped[..1], &swapped[2..], &[get("z", 5, 6), get("z", 11, 12), get("h", 13, 14)]].concat()));
+    assert!(!is_legal(
+        &[&swapped[..1], &swapped[2..], &[get("z", 5, 6), get("z", 11, 12), get("h", 13, 14)]]
+            .concat()
+    ));
 }
 
-/// No operation sees the value that was put, only that there was one. The second delete needs the put without an answer. So
-/// that put must not be used up where the other put would do as well.
+/// No operation sees the value that was put, only that there was one. The second delete needs the
+/// put without an answer. So that put must not be used up where the other put would do as well.
 fn an_unseen_put_between_two_deletes() {
-    let unseen = [maybe(put("p", 0, 0)), put("q", 1, 3), cas(None, "c", false, 1, 2), delete(4, 5), delete(6, 7)];
+    let unseen = [
+        maybe(put("p", 0, 0)),
+        put("q", 1, 3),
+        cas(None, "c", false, 1, 2),
+        delete(4, 5),
+        delete(6, 7),
+    ];
     assert!(is_legal(&unseen));
     assert!(!is_legal(&[&unseen[..], &[delete(8, 9)]].concat()));
 }
 
-/// The refusal is correct only if `b` was already there. Then `b` comes before `x`, and may still be read until `x` has
-/// returned.
+/// The refusal is correct only if `b` was already there. Then `b` comes before `x`, and may still
+/// be read until `x` has returned.
 fn a_put_that_makes_way_for_a_refusal() {
-    let refused = [put("v", 0, 1), cas(Some("v"), "n", false, 4, 6), put("b", 5, 20), get("b", 10, 11)];
+    let refused =
+        [put("v", 0, 1), cas(Some("v"), "n", false, 4, 6), put("b", 5, 20), get("b", 10, 11)];
     assert!(is_legal(&[&refused[..], &[put("x", 7, 30)]].concat()));
     assert!(!is_legal(&[&refused[..], &[put("x", 7, 8)]].concat()));
 }

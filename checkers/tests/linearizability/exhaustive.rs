@@ -1,8 +1,9 @@
-//! Every history of few operations, up to renaming of the operations: every way in which they can overlap, with every operation
-//! and every answer, on two keys with two values.
+//! Every history of few operations, up to renaming of the operations: every way in which they can
+//! overlap, with every operation and every answer, on two keys with two values.
 //!
-//! Of the histories that differ only in the names of keys and values, one is checked. The full effort checks all with up to three
-//! operations, and every 997th with four. The night checks all with four, and those with up to three under every name.
+//! Of the histories that differ only in the names of keys and values, one is checked. The full
+//! effort checks all with up to three operations, and every 997th with four. The night checks all
+//! with four, and those with up to three under every name.
 
 use super::KvTwin;
 use super::generate::{KEYS, bytes};
@@ -15,7 +16,8 @@ use squall_effort::is_nightly;
 const SAMPLE: usize = 997;
 
 /// The values that reads may return. The longer ones come from appends.
-const SEEN: [Option<&str>; 7] = [None, Some("a"), Some("b"), Some("aa"), Some("ab"), Some("ba"), Some("bb")];
+const SEEN: [Option<&str>; 7] =
+    [None, Some("a"), Some("b"), Some("aa"), Some("ab"), Some("ba"), Some("bb")];
 const VALUES: [&str; 2] = ["a", "b"];
 
 type Call = (Input, Outcome<Output>);
@@ -34,26 +36,40 @@ fn calls_on(key: &str) -> Vec<Call> {
     };
     let both = [Output::Changed(true), Output::Changed(false)];
     add(Input::Get { key: key.clone() }, &SEEN.map(|seen| Output::Value(seen.map(bytes))));
-    add(Input::Delete { key: key.clone() }, &[Output::Changed(true), Output::Changed(false), Output::Done]);
+    add(
+        Input::Delete { key: key.clone() },
+        &[Output::Changed(true), Output::Changed(false), Output::Done],
+    );
     for value in VALUES.map(bytes) {
         add(Input::Put { key: key.clone(), value: value.clone() }, &[Output::Done]);
         add(Input::Append { key: key.clone(), value: value.clone() }, &[Output::Done]);
         for expected in [None, Some("a"), Some("b")] {
-            add(Input::Cas { key: key.clone(), expected: expected.map(bytes), value: value.clone() }, &both);
+            add(
+                Input::Cas {
+                    key: key.clone(),
+                    expected: expected.map(bytes),
+                    value: value.clone(),
+                },
+                &both,
+            );
         }
     }
     calls.push((Input::Put { key, value: bytes("a") }, Outcome::Fail));
     calls
 }
 
-/// All ways in which operations can precede each other, as intervals, up to renaming of the operations. Their numbers are
-/// Fishburn's: 1, 2, 5, 15.
+/// All ways in which operations can precede each other, as intervals, up to renaming of the
+/// operations. Their numbers are Fishburn's: 1, 2, 5, 15.
 pub fn interval_orders(count: usize) -> Vec<Vec<(u64, u64)>> {
     let ends = count as u64;
-    let intervals: Vec<_> = (1..=ends).flat_map(|from| (from..=ends).map(move |to| (from, to))).collect();
+    let intervals: Vec<_> =
+        (1..=ends).flat_map(|from| (from..=ends).map(move |to| (from, to))).collect();
     let mut orders: Vec<Vec<(u64, u64)>> = vec![vec![]];
     for _ in 0..count {
-        orders = orders.iter().flat_map(|order| intervals.iter().map(|next| [&order[..], &[*next]].concat())).collect();
+        orders = orders
+            .iter()
+            .flat_map(|order| intervals.iter().map(|next| [&order[..], &[*next]].concat()))
+            .collect();
     }
     let mut known = std::collections::BTreeSet::new();
     orders.retain(|order| known.insert(shape(order)));
@@ -66,19 +82,25 @@ fn shape(intervals: &[(u64, u64)]) -> Vec<bool> {
     let relation = |names: &[usize]| -> Vec<bool> {
         names.iter().flat_map(|left| names.iter().map(|right| precedes(*left, *right))).collect()
     };
-    permutations(intervals.len()).iter().map(|names| relation(names)).max().expect("there is a permutation")
+    permutations(intervals.len())
+        .iter()
+        .map(|names| relation(names))
+        .max()
+        .expect("there is a permutation")
 }
 
 fn permutations(count: usize) -> Vec<Vec<usize>> {
     if count == 0 {
         return vec![vec![]];
     }
-    let insert = |shorter: Vec<usize>| (0..count).map(move |at| [&shorter[..at], &[count - 1], &shorter[at..]].concat());
+    let insert = |shorter: Vec<usize>| {
+        (0..count).map(move |at| [&shorter[..at], &[count - 1], &shorter[at..]].concat())
+    };
     permutations(count - 1).into_iter().flat_map(insert).collect()
 }
 
-/// The history in which the n-th operation has the n-th interval. The digits of `number`, in the base of the number of calls,
-/// select the calls.
+/// The history in which the n-th operation has the n-th interval. The digits of `number`, in the
+/// base of the number of calls, select the calls.
 pub fn history<I: Clone, O: Clone>(
     calls: &[(I, Outcome<O>)],
     intervals: &[(u64, u64)],
@@ -93,8 +115,8 @@ pub fn history<I: Clone, O: Clone>(
     operations
 }
 
-/// Compares the histories `first`, `first + step` and so on for each interval order. Returns how many were linearizable and how
-/// many were not.
+/// Compares the histories `first`, `first + step` and so on for each interval order. Returns how
+/// many were linearizable and how many were not.
 pub fn compare_all(count: usize, step: usize, is_wanted: impl Fn(usize) -> bool) -> [u64; 2] {
     let calls = calls();
     let histories = calls.len().pow(u32::try_from(count).expect("few operations"));
@@ -109,8 +131,9 @@ pub fn compare_all(count: usize, step: usize, is_wanted: impl Fn(usize) -> bool)
     verdicts
 }
 
-/// Renaming keys and values makes several histories equal. The representative has its first operation on the first key, and has
-/// the smaller number of the two that exchanging the values yields.
+/// Renaming keys and values makes several histories equal. The representative has its first
+/// operation on the first key, and has the smaller number of the two that exchanging the values
+/// yields.
 struct Representatives {
     exchanged: Vec<usize>,
 }
@@ -134,7 +157,9 @@ impl Representatives {
 
 /// The position of each call after its values are exchanged.
 fn exchanged(calls: &[Call]) -> Vec<usize> {
-    let swap = |text: &[u8]| text.iter().map(|byte| if *byte == b'a' { b'b' } else { b'a' }).collect::<bytes::Bytes>();
+    let swap = |text: &[u8]| {
+        text.iter().map(|byte| if *byte == b'a' { b'b' } else { b'a' }).collect::<bytes::Bytes>()
+    };
     let exchange = |(input, outcome): &Call| {
         let mut call = (input.clone(), outcome.clone());
         match &mut call.0 {
@@ -151,7 +176,9 @@ fn exchanged(calls: &[Call]) -> Vec<usize> {
         call
     };
     // The value of a failed put does not matter, so the list contains only one failed put.
-    let find = |(place, call): (usize, &Call)| calls.iter().position(|other| *other == exchange(call)).unwrap_or(place);
+    let find = |(place, call): (usize, &Call)| {
+        calls.iter().position(|other| *other == exchange(call)).unwrap_or(place)
+    };
     calls.iter().enumerate().map(find).collect()
 }
 
@@ -165,7 +192,9 @@ fn all_histories_of_up_to_three_operations_get_the_verdict_of_the_twin() {
     let representatives = Representatives::new();
     for count in 1..=3 {
         let step = if count < 3 { 1 } else { stride(1) };
-        let [legal, illegal] = compare_all(count, step, |number| is_nightly() || representatives.contains(count, number));
+        let [legal, illegal] = compare_all(count, step, |number| {
+            is_nightly() || representatives.contains(count, number)
+        });
         println!("{count} operations: {legal} histories linearizable, {illegal} not");
         assert!(legal > 0);
         assert!(illegal > 0);

@@ -1,4 +1,5 @@
-//! Histories drawn from a seed. First an order is drawn, then the answers that clients would have seen.
+//! Histories drawn from a seed. First an order is drawn, then the answers that clients would have
+//! seen.
 //!
 //! In most small histories, one answer is changed afterwards, so that both verdicts are frequent.
 
@@ -69,12 +70,15 @@ pub const KEYS: [&str; 2] = ["x", "y"];
 
 /// The values of the histories in which values may repeat.
 const VALUES: [&str; 4] = ["a", "b", "a", ""];
-const SEEN: [Option<&str>; 7] = [None, Some(""), Some("a"), Some("b"), Some("aa"), Some("ab"), Some("ba")];
+const SEEN: [Option<&str>; 7] =
+    [None, Some(""), Some("a"), Some("b"), Some("aa"), Some("ab"), Some("ba")];
 
 /// Single letters are static, because millions of small histories clone them.
 pub fn bytes(text: &str) -> Bytes {
     match text.as_bytes() {
-        [letter @ b'a'..=b'z'] => Bytes::from_static(&b"abcdefghijklmnopqrstuvwxyz"[usize::from(letter - b'a')..][..1]),
+        [letter @ b'a'..=b'z'] => {
+            Bytes::from_static(&b"abcdefghijklmnopqrstuvwxyz"[usize::from(letter - b'a')..][..1])
+        }
         other => Bytes::copy_from_slice(other),
     }
 }
@@ -82,8 +86,8 @@ pub fn bytes(text: &str) -> Bytes {
 /// The values of the histories in which all written values differ.
 const LETTERS: [&str; 10] = ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j"];
 
-/// The kinds of small histories, as shares of get, put, append, compare-and-set and delete. The first two have a bit of
-/// everything, the third one mostly writes, and the last one rarely reads.
+/// The kinds of small histories, as shares of get, put, append, compare-and-set and delete. The
+/// first two have a bit of everything, the third one mostly writes, and the last one rarely reads.
 const MIXES: [[u64; 5]; 4] = [[4, 3, 2, 2, 1], [4, 3, 2, 2, 1], [4, 5, 5, 1, 0], [1, 4, 1, 3, 3]];
 
 /// An input that writes `letter` if there is one, or else one of a few values.
@@ -91,7 +95,9 @@ fn small_input(random: &mut Random, mix: &[u64; 5], letter: Option<usize>) -> In
     let key = bytes(random.pick(&KEYS));
     let value = bytes(letter.map_or_else(|| random.pick(&VALUES), |letter| LETTERS[letter]));
     let expected = match letter {
-        Some(letter) if random.below(4) != 0 => Some(bytes(LETTERS[index_below(random, letter + 1)])),
+        Some(letter) if random.below(4) != 0 => {
+            Some(bytes(LETTERS[index_below(random, letter + 1)]))
+        }
         _ => random.pick(&SEEN).map(bytes),
     };
     match pick_share(random, mix) {
@@ -116,13 +122,15 @@ fn pick_share(random: &mut Random, mix: &[u64; 5]) -> usize {
     mix.iter().position(is_it).expect("a share is less than all")
 }
 
-/// A history of 4 to 10 operations on two keys. In half of the histories, all written values differ.
+/// A history of 4 to 10 operations on two keys. In half of the histories, all written values
+/// differ.
 pub fn small(random: &mut Random) -> Vec<Op> {
     let count = 4 + random.below(7);
     let span = random.pick(&[3, 2 * count, 4 * count]);
     let is_unique = random.below(2) == 0;
     let mix = random.pick(&MIXES);
-    let mut drawn: Vec<_> = (0..count).map(|id| small_operation(random, id, span, &mix, is_unique)).collect();
+    let mut drawn: Vec<_> =
+        (0..count).map(|id| small_operation(random, id, span, &mix, is_unique)).collect();
     drawn.sort_by_key(|(point, operation)| (*point, operation.id));
     let mut store = Store::default();
     for (point, operation) in &mut drawn {
@@ -139,8 +147,15 @@ pub fn small(random: &mut Random) -> Vec<Op> {
     operations
 }
 
-/// An operation and the time at which it takes effect; `u64::MAX` if it never does. The answer is added later.
-fn small_operation(random: &mut Random, id: u64, span: u64, mix: &[u64; 5], is_unique: bool) -> (u64, Op) {
+/// An operation and the time at which it takes effect; `u64::MAX` if it never does. The answer is
+/// added later.
+fn small_operation(
+    random: &mut Random,
+    id: u64,
+    span: u64,
+    mix: &[u64; 5],
+    is_unique: bool,
+) -> (u64, Op) {
     let invoked_at = random.below(span);
     let duration = random.below(span);
     let (outcome, point) = match random.below(20) {
@@ -150,14 +165,25 @@ fn small_operation(random: &mut Random, id: u64, span: u64, mix: &[u64; 5], is_u
     };
     let letter = is_unique.then(|| usize::try_from(id).expect("there are few operations"));
     let input = small_input(random, mix, letter);
-    (point, Operation { id, client: id, input, outcome, invoked_at, returned_at: invoked_at + duration })
+    (
+        point,
+        Operation {
+            id,
+            client: id,
+            input,
+            outcome,
+            invoked_at,
+            returned_at: invoked_at + duration,
+        },
+    )
 }
 
 fn index_below(random: &mut Random, end: usize) -> usize {
     usize::try_from(random.below(end as u64)).expect("an index fits")
 }
 
-/// Changes one answer. A read returns what another one saw, or a value that was never written. Other answers are inverted.
+/// Changes one answer. A read returns what another one saw, or a value that was never written.
+/// Other answers are inverted.
 fn change_an_answer(random: &mut Random, operations: &mut [Op]) {
     let [index, other] = [0; 2].map(|_| index_below(random, operations.len()));
     let seen = match &operations[other].outcome {

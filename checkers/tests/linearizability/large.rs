@@ -1,5 +1,5 @@
-//! Histories of the size of real runs: 5,000 operations of 8 clients on 2 keys, with 50 unknown outcomes per key. The checker
-//! may use only a few configurations per operation.
+//! Histories of the size of real runs: 5,000 operations of 8 clients on 2 keys, with 50 unknown
+//! outcomes per key. The checker may use only a few configurations per operation.
 //!
 //! The limit is on configurations because tests have no clock. It would reveal a blow-up.
 
@@ -42,7 +42,9 @@ fn draw(seed: u64, mix: [u64; 5], late: Late) -> Vec<Op> {
         let is_unknown = id % (OPERATIONS / 100) == 7;
         let point = match (is_unknown, late) {
             (true, Late::AtTheEnd) => 1_000_000 + id,
-            (true, Late::Mixed) => random.pick(&[invoked_at + 20, invoked_at + random.0 % 20_000, u64::MAX]),
+            (true, Late::Mixed) => {
+                random.pick(&[invoked_at + 20, invoked_at + random.0 % 20_000, u64::MAX])
+            }
             (false, _) => invoked_at + random.below(returned_at - invoked_at + 1),
         };
         let input = input(&mut random, id, mix, is_unknown);
@@ -72,7 +74,8 @@ fn input(random: &mut Random, id: u64, mix: [u64; 5], is_write: bool) -> Input {
     }
 }
 
-/// Executes the operations in the drawn order. Half of the compare-and-sets expect the current value.
+/// Executes the operations in the drawn order. Half of the compare-and-sets expect the current
+/// value.
 fn answer(random: &mut Random, drawn: Vec<(u64, Op)>) -> Vec<Op> {
     let mut store = Store::default();
     let mut operations = Vec::new();
@@ -98,8 +101,8 @@ fn seen(operation: &Op) -> Option<&Bytes> {
     }
 }
 
-/// Makes a late read return the value of a much earlier read, and returns the id of the late one. Values are unique and others
-/// were seen in between, so no write can have restored the old value.
+/// Makes a late read return the value of a much earlier read, and returns the id of the late one.
+/// Values are unique and others were seen in between, so no write can have restored the old value.
 fn plant_stale_read(operations: &mut [Op]) -> u64 {
     let reads = |operations: &[Op], from: usize| {
         let is_read = |index: &usize| seen(&operations[*index]).is_some();
@@ -109,7 +112,8 @@ fn plant_stale_read(operations: &mut [Op]) -> u64 {
     let key = Kv.partition_key(&operations[old].input).into_owned();
     let value = seen(&operations[old]).cloned();
     let mut late = reads(operations, operations.len() * 4 / 5);
-    while *Kv.partition_key(&operations[late].input) != key || seen(&operations[late]).is_some_and(|v| Some(v) == value.as_ref())
+    while *Kv.partition_key(&operations[late].input) != key
+        || seen(&operations[late]).is_some_and(|v| Some(v) == value.as_ref())
     {
         late = reads(operations, late + 1);
     }
@@ -120,14 +124,19 @@ fn plant_stale_read(operations: &mut [Op]) -> u64 {
 /// The verdict within this number of configurations per operation.
 fn frugal_verdict(operations: &[Op], configurations_each: u64) -> Verdict<Bytes> {
     let history = History::new(operations.to_vec()).expect("generated histories are well-formed");
-    check(&Kv, &history, Limits { configurations: OPERATIONS * configurations_each, ..Limits::default() })
+    check(
+        &Kv,
+        &history,
+        Limits { configurations: OPERATIONS * configurations_each, ..Limits::default() },
+    )
 }
 
 fn judge(late: Late, configurations_each: u64) {
     for mix in MIXES {
         for seed in 0..squall_effort::pick(2, SEEDS) {
             let mut operations = draw(seed, mix, late);
-            let unknown = operations.iter().filter(|operation| operation.outcome == Outcome::Unknown).count();
+            let unknown =
+                operations.iter().filter(|operation| operation.outcome == Outcome::Unknown).count();
             assert_eq!((operations.len(), unknown), (5_000, 100));
             let verdict = frugal_verdict(&operations, configurations_each);
             assert!(matches!(verdict, Verdict::Ok(_)), "mix {mix:?}, seed {seed}: {verdict:?}");
@@ -151,8 +160,8 @@ fn large_histories_in_which_all_unknown_writes_come_last_are_judged() {
     judge(Late::AtTheEnd, 6);
 }
 
-/// The search has so many steps that it forgets dead ends on the way. Some operation is always pending, so there is no quiet
-/// point between start and end.
+/// The search has so many steps that it forgets dead ends on the way. Some operation is always
+/// pending, so there is no quiet point between start and end.
 #[test]
 fn the_order_of_a_long_history_is_found() {
     judge_long();
@@ -165,10 +174,18 @@ pub fn judge_long() {
         let mut last = None;
         for which in 0..2 {
             let (id, value) = (3 * round + which, bytes(&format!("<{round}.{which}>")));
-            let (invoked_at, returned_at) = (30 * round + random.below(5), 30 * round + 5 + random.below(5));
+            let (invoked_at, returned_at) =
+                (30 * round + random.below(5), 30 * round + 5 + random.below(5));
             last = random.pick(&[last.is_none(), true]).then(|| value.clone()).or(last);
             let input = Input::Put { key: bytes("x"), value };
-            operations.push(Op { id, client: which, input, outcome: Outcome::Ok(Output::Done), invoked_at, returned_at });
+            operations.push(Op {
+                id,
+                client: which,
+                input,
+                outcome: Outcome::Ok(Output::Done),
+                invoked_at,
+                returned_at,
+            });
         }
         let outcome = Outcome::Ok(Output::Value(last));
         let (invoked_at, returned_at) = (30 * round + 20, 30 * round + 25);
@@ -181,8 +198,16 @@ pub fn judge_long() {
             returned_at,
         });
     }
-    let idle = Input::Cas { key: bytes("x"), expected: Some(bytes("never written")), value: bytes("") };
-    operations.push(Op { id: u64::MAX, client: 3, input: idle, outcome: Outcome::Unknown, invoked_at: 0, returned_at: 0 });
+    let idle =
+        Input::Cas { key: bytes("x"), expected: Some(bytes("never written")), value: bytes("") };
+    operations.push(Op {
+        id: u64::MAX,
+        client: 3,
+        input: idle,
+        outcome: Outcome::Unknown,
+        invoked_at: 0,
+        returned_at: 0,
+    });
     let history = History::new(operations).expect("it is well-formed");
     let verdict = check_by(Algorithm::ConfigurationSets, &Kv, &history, Limits::default());
     assert!(matches!(verdict, Some(Verdict::Ok(_))), "{verdict:?}");
@@ -191,7 +216,10 @@ pub fn judge_long() {
 #[test]
 fn a_lost_write_is_found() {
     let mut operations = draw(1, MIXES[0], Late::Mixed);
-    let read = operations.iter().rposition(|operation| seen(operation).is_some()).expect("there are reads");
+    let read = operations
+        .iter()
+        .rposition(|operation| seen(operation).is_some())
+        .expect("there are reads");
     let value = seen(&operations[read]).cloned();
     operations[read].outcome = Outcome::Ok(Output::Value(None));
     assert!(value.is_some());

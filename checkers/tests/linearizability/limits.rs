@@ -4,7 +4,8 @@ use super::generate::bytes;
 use super::{Op, verdict};
 use squall_checkers::history::{History, Operation, Outcome};
 use squall_checkers::linearizability::{
-    Algorithm, Limit, Limits, PENDING_MAX, Progress, Time, Verdict, check, check_by, check_watched, explain,
+    Algorithm, Limit, Limits, PENDING_MAX, Progress, Time, Verdict, check, check_by, check_watched,
+    explain,
 };
 use squall_checkers::model::kv::{Input, Kv, Output};
 use squall_checkers::model::{Model, queue, set};
@@ -18,7 +19,14 @@ fn put(id: u64, key: &str, outcome: Outcome<Output>) -> Op {
 
 fn get(id: u64, key: &str, value: Option<&str>) -> Op {
     let outcome = Outcome::Ok(Output::Value(value.map(bytes)));
-    Operation { id, client: id, input: Input::Get { key: bytes(key) }, outcome, invoked_at: 20, returned_at: 21 }
+    Operation {
+        id,
+        client: id,
+        input: Input::Get { key: bytes(key) },
+        outcome,
+        invoked_at: 20,
+        returned_at: 21,
+    }
 }
 
 /// The verdict of the algorithm to which the limits apply.
@@ -43,13 +51,17 @@ fn an_exhausted_budget_is_no_verdict_and_names_the_key() {
 fn an_illegal_key_is_reported_though_another_cannot_be_decided() {
     let mut operations: Vec<_> = (0..8).map(|id| put(id, "a", Outcome::Ok(Output::Done))).collect();
     operations.push(get(8, "z", Some("never written")));
-    let Verdict::Illegal(illegal) = with_budget(operations, 1) else { panic!("key z has no order") };
+    let Verdict::Illegal(illegal) = with_budget(operations, 1) else {
+        panic!("key z has no order")
+    };
     assert_eq!((illegal.key, illegal.operation, illegal.prefix), (bytes("z"), 8, vec![8]));
 }
 
 #[test]
 fn too_many_pending_operations_are_refused_and_one_less_is_judged() {
-    let pending = |count: usize| (0..count as u64).map(|id| put(id, "x", Outcome::Unknown)).collect::<Vec<_>>();
+    let pending = |count: usize| {
+        (0..count as u64).map(|id| put(id, "x", Outcome::Unknown)).collect::<Vec<_>>()
+    };
     let expected = Verdict::Unknown { key: bytes("x"), limit: Limit::Pending(PENDING_MAX + 1) };
     assert_eq!(by_sets(pending(PENDING_MAX + 1), Limits::default()), expected);
 
@@ -70,7 +82,8 @@ fn nothing_is_linearizable_and_so_is_what_surely_failed() {
 
 #[test]
 fn an_answer_of_the_wrong_kind_is_illegal() {
-    let Verdict::Illegal(illegal) = verdict(&[put(1, "x", Outcome::Ok(Output::Changed(true)))]) else {
+    let Verdict::Illegal(illegal) = verdict(&[put(1, "x", Outcome::Ok(Output::Changed(true)))])
+    else {
         panic!("a put answers with done")
     };
     assert_eq!(illegal.operation, 1);
@@ -96,8 +109,8 @@ pending then, and of no help:
     );
 }
 
-/// The put writes the value that is already there, so it seems irrelevant. But only this put can undo the append, which must
-/// have happened before the read.
+/// The put writes the value that is already there, so it seems irrelevant. But only this put can
+/// undo the append, which must have happened before the read.
 #[test]
 fn a_put_of_the_value_that_is_there_hides_an_append() {
     let at = |id, input, output, invoked_at, returned_at| Operation {
@@ -120,7 +133,8 @@ fn a_put_of_the_value_that_is_there_hides_an_append() {
     assert_eq!(verdict(&operations), Verdict::Ok([(key.clone(), vec![0, 1, 2, 3])].into()));
 }
 
-/// A list that keeps all its elements, under a model without optimizations. Each order of the letters is a different state.
+/// A list that keeps all its elements, under a model without optimizations. Each order of the
+/// letters is a different state.
 struct Letters;
 
 impl Model for Letters {
@@ -139,7 +153,12 @@ impl Model for Letters {
         Vec::new()
     }
 
-    fn step(&self, state: &Vec<u8>, input: &Option<u8>, output: Option<&Vec<u8>>) -> Option<Vec<u8>> {
+    fn step(
+        &self,
+        state: &Vec<u8>,
+        input: &Option<u8>,
+        output: Option<&Vec<u8>>,
+    ) -> Option<Vec<u8>> {
         let seen = input.is_some() || output.is_none_or(|seen| seen == state);
         seen.then(|| state.iter().chain(input).copied().collect())
     }
@@ -177,7 +196,11 @@ fn the_limit_on_memory_is_kept_by_both_searches() {
     let limits = Limits { configurations: u64::MAX, memory_bytes: 1 << 20, ..Limits::default() };
     let expected = Verdict::Unknown { key: (), limit: Limit::Memory(1 << 20) };
     for algorithm in [Algorithm::ConfigurationSets, Algorithm::DepthFirst] {
-        assert_eq!(check_by(algorithm, &Letters, &explosive(20), limits), Some(expected.clone()), "{algorithm:?}");
+        assert_eq!(
+            check_by(algorithm, &Letters, &explosive(20), limits),
+            Some(expected.clone()),
+            "{algorithm:?}"
+        );
     }
     assert_eq!(check(&Letters, &explosive(20), limits), expected);
 }
@@ -185,8 +208,18 @@ fn the_limit_on_memory_is_kept_by_both_searches() {
 #[test]
 fn the_elements_of_a_collection_count_as_memory() {
     let enqueue = |id: u64| {
-        let input = queue::Input { key: bytes("q"), action: queue::Action::Enqueue { value: bytes("same") } };
-        Operation { id, client: 0, input, outcome: Outcome::Ok(queue::Output::Done), invoked_at: 2 * id, returned_at: 2 * id + 1 }
+        let input = queue::Input {
+            key: bytes("q"),
+            action: queue::Action::Enqueue { value: bytes("same") },
+        };
+        Operation {
+            id,
+            client: 0,
+            input,
+            outcome: Outcome::Ok(queue::Output::Done),
+            invoked_at: 2 * id,
+            returned_at: 2 * id + 1,
+        }
     };
     let history = History::new((0..1_100).map(enqueue).collect()).expect("it is well-formed");
     let limits = Limits { memory_bytes: 1 << 20, ..Limits::default() };
@@ -201,8 +234,15 @@ fn among_many_pending_operations_the_clock_is_read_early() {
     let asked = std::cell::Cell::new(0);
     let clock = || Duration::from_secs(asked.replace(asked.get() + 1));
     let limit = Duration::from_secs(3);
-    let limits = Limits { configurations: 100, time: Some(Time { limit, clock: &clock }), ..Limits::default() };
-    assert_eq!(by_sets(operations, limits), Verdict::Unknown { key: bytes("x"), limit: Limit::Time(limit) });
+    let limits = Limits {
+        configurations: 100,
+        time: Some(Time { limit, clock: &clock }),
+        ..Limits::default()
+    };
+    assert_eq!(
+        by_sets(operations, limits),
+        Verdict::Unknown { key: bytes("x"), limit: Limit::Time(limit) }
+    );
 }
 
 /// Each question for the core would be too wide, and there would be some for each operation.
@@ -219,10 +259,22 @@ fn an_explanation_among_too_many_pending_operations_ends_soon() {
     };
     let lost = set::Action::Contains { element: bytes(&unknown.to_string()) };
     let adds = squall_effort::pick(unknown + 100, 20_000);
-    let operations = (0..adds).map(add).chain([operation(adds, lost, Outcome::Ok(set::Output::Contains(false)))]);
+    let operations = (0..adds).map(add).chain([operation(
+        adds,
+        lost,
+        Outcome::Ok(set::Output::Contains(false)),
+    )]);
     let history = History::new(operations.collect()).expect("it is well-formed");
-    let Verdict::Illegal(illegal) = check(&set::Set, &history, Limits::default()) else { panic!("an element is lost") };
-    let core = explain(&set::Set, &history, &illegal, Limits { configurations: u64::MAX, ..Limits::default() }).core;
+    let Verdict::Illegal(illegal) = check(&set::Set, &history, Limits::default()) else {
+        panic!("an element is lost")
+    };
+    let core = explain(
+        &set::Set,
+        &history,
+        &illegal,
+        Limits { configurations: u64::MAX, ..Limits::default() },
+    )
+    .core;
     assert!(!core.is_minimal && core.operations.contains(&unknown));
 }
 
@@ -234,8 +286,15 @@ fn the_limit_on_time_is_kept_by_a_clock_that_the_caller_brings() {
         Duration::from_secs(asked.get())
     };
     let limit = Duration::from_secs(5);
-    let limits = Limits { configurations: u64::MAX, memory_bytes: u64::MAX, time: Some(Time { limit, clock: &clock }) };
-    assert_eq!(check(&Letters, &explosive(20), limits), Verdict::Unknown { key: (), limit: Limit::Time(limit) });
+    let limits = Limits {
+        configurations: u64::MAX,
+        memory_bytes: u64::MAX,
+        time: Some(Time { limit, clock: &clock }),
+    };
+    assert_eq!(
+        check(&Letters, &explosive(20), limits),
+        Verdict::Unknown { key: (), limit: Limit::Time(limit) }
+    );
     assert_eq!(asked.get(), 5, "no clock is asked once the limit has passed");
 }
 
@@ -246,9 +305,13 @@ fn the_searches_in_turn_know_what_one_of_them_knows() {
     for algorithm in [None, Some(Algorithm::ConfigurationSets), Some(Algorithm::DepthFirst)] {
         let verdict = match algorithm {
             None => check(&Letters, &explosive(8), limits),
-            Some(algorithm) => check_by(algorithm, &Letters, &explosive(8), limits).expect("it never declines"),
+            Some(algorithm) => {
+                check_by(algorithm, &Letters, &explosive(8), limits).expect("it never declines")
+            }
         };
-        let Verdict::Illegal(illegal) = verdict else { panic!("nobody wrote what was read: {verdict:?}") };
+        let Verdict::Illegal(illegal) = verdict else {
+            panic!("nobody wrote what was read: {verdict:?}")
+        };
         assert_eq!(illegal.operation, 8);
     }
 }
@@ -256,7 +319,12 @@ fn the_searches_in_turn_know_what_one_of_them_knows() {
 #[test]
 fn a_check_tells_how_far_it_has_come_key_by_key() {
     let done = || Outcome::Ok(Output::Done);
-    let operations = vec![put(1, "x", done()), put(2, "y", done()), put(3, "x", Outcome::Unknown), put(4, "z", Outcome::Fail)];
+    let operations = vec![
+        put(1, "x", done()),
+        put(2, "y", done()),
+        put(3, "x", Outcome::Unknown),
+        put(4, "z", Outcome::Fail),
+    ];
     let history = History::new(operations).expect("it is well-formed");
     let mut seen = Vec::new();
     check_watched(&Kv, &history, Limits::default(), |progress| seen.push(progress));

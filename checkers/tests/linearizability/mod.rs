@@ -41,21 +41,25 @@ fn verdict(operations: &[Op]) -> Verdict<bytes::Bytes> {
     check(&Kv, &history, Limits::default())
 }
 
-/// How many of so many random histories are compared: all at night, and a quarter at full effort. Every mutant is found by fewer
-/// than that (`mutants`).
+/// How many of so many random histories are compared: all at night, and a quarter at full effort.
+/// Every mutant is found by fewer than that (`mutants`).
 fn sample(histories: u64) -> u64 {
     if squall_effort::is_nightly() { histories } else { histories / squall_effort::pick(32, 4) }
 }
 
-/// The stride through a list of histories that has this one at full effort. The factor is coprime to each number of calls, so
-/// that a sample has every call in every position.
+/// The stride through a list of histories that has this one at full effort. The factor is coprime
+/// to each number of calls, so that a sample has every call in every position.
 fn stride(full: usize) -> usize {
     squall_effort::pick(full * 37, full)
 }
 
 /// All algorithms that can find a verdict.
-const ALGORITHMS: [Algorithm; 4] =
-    [Algorithm::UniqueValues, Algorithm::DecreaseAndConquer, Algorithm::ConfigurationSets, Algorithm::DepthFirst];
+const ALGORITHMS: [Algorithm; 4] = [
+    Algorithm::UniqueValues,
+    Algorithm::DecreaseAndConquer,
+    Algorithm::ConfigurationSets,
+    Algorithm::DepthFirst,
+];
 
 /// The verdict, and that of each algorithm by itself, if it could judge the history.
 struct Verdicts {
@@ -83,12 +87,19 @@ fn compare_on<O: Object>(
     let expected = twin.is_linearizable(operations);
     let history = History::new(operations.to_vec()).expect("generated histories are well-formed");
     let verdict = check(model, &history, Limits::default());
-    let by = ALGORITHMS.map(|algorithm| (algorithm, check_by(algorithm, model, &history, Limits::default())));
+    let by = ALGORITHMS
+        .map(|algorithm| (algorithm, check_by(algorithm, model, &history, Limits::default())));
     for by_one in by.iter().filter_map(|(_, found)| found.as_ref()).chain([&verdict]) {
         match by_one {
-            Verdict::Ok(_) => assert!(expected, "only the checker finds an order: {by_one:?}\n{operations:#?}"),
-            Verdict::Illegal(_) => assert!(!expected, "only the twin finds an order: {by_one:?}\n{operations:#?}"),
-            Verdict::Unknown { .. } => panic!("no verdict on a small history: {by_one:?}\n{operations:#?}"),
+            Verdict::Ok(_) => {
+                assert!(expected, "only the checker finds an order: {by_one:?}\n{operations:#?}")
+            }
+            Verdict::Illegal(_) => {
+                assert!(!expected, "only the twin finds an order: {by_one:?}\n{operations:#?}")
+            }
+            Verdict::Unknown { .. } => {
+                panic!("no verdict on a small history: {by_one:?}\n{operations:#?}")
+            }
         }
         // All algorithms report the same impossible return.
         let is_same = expected || *by_one == verdict;

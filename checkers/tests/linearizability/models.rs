@@ -1,11 +1,12 @@
-//! The other models: hand-written histories, and random ones compared with a twin on a plain object.
+//! The other models: hand-written histories, and random ones compared with a twin on a plain
+//! object.
 //!
 //! Not here: the key-value store, which the rest of this folder covers.
 
 use super::generate::{Random, bytes};
 use super::objects::{
-    AppendListObject, CasRegisterObject, CounterObject, Drawn, LockObject, Object, OwnedLockObject, QueueObject, RegisterObject,
-    SetObject, UnorderedQueueObject, draw,
+    AppendListObject, CasRegisterObject, CounterObject, Drawn, LockObject, Object, OwnedLockObject,
+    QueueObject, RegisterObject, SetObject, UnorderedQueueObject, draw,
 };
 use super::twin::{OpOf, Twin};
 use super::{compare_on, sample};
@@ -13,7 +14,9 @@ use bytes::Bytes;
 use squall_checkers::history::{History, Operation, Outcome};
 use squall_checkers::linearizability::{Limits, Verdict, check};
 use squall_checkers::model::nondeterministic::{Determinized, Nondeterministic};
-use squall_checkers::model::{Model, append_list, cas_register, counter, lock, queue, register, set};
+use squall_checkers::model::{
+    Model, append_list, cas_register, counter, lock, queue, register, set,
+};
 use std::borrow::Cow;
 
 const HISTORIES: u64 = 100_000;
@@ -34,7 +37,10 @@ fn is_legal<M: Model>(model: &M, operations: Vec<Operation<M::Input, M::Output>>
 }
 
 /// Random histories must get the twin's verdict, and both verdicts must be frequent.
-pub fn agrees_with_the_twin<O: Drawn>(model: &impl Model<Key = Bytes, Input = O::Input, Output = O::Output>, histories: u64) {
+pub fn agrees_with_the_twin<O: Drawn>(
+    model: &impl Model<Key = Bytes, Input = O::Input, Output = O::Output>,
+    histories: u64,
+) {
     let mut random = Random(11);
     let mut twin = Twin::<O>::default();
     let mut legal = 0;
@@ -42,7 +48,10 @@ pub fn agrees_with_the_twin<O: Drawn>(model: &impl Model<Key = Bytes, Input = O:
         let operations = draw::<O>(&mut random, 10);
         legal += u64::from(compare_on(model, &mut twin, &operations).is_legal());
     }
-    assert!((histories / 5..histories * 4 / 5).contains(&legal), "one-sided: {legal} of {histories} are linearizable");
+    assert!(
+        (histories / 5..histories * 4 / 5).contains(&legal),
+        "one-sided: {legal} of {histories} are linearizable"
+    );
 }
 
 /// The plain object as a model, with the set of its possible states.
@@ -67,7 +76,12 @@ where
         vec![O::State::default()]
     }
 
-    fn step(&self, state: &O::State, input: &O::Input, output: Option<&O::Output>) -> Vec<O::State> {
+    fn step(
+        &self,
+        state: &O::State,
+        input: &O::Input,
+        output: Option<&O::Output>,
+    ) -> Vec<O::State> {
         let mut next = Vec::new();
         O::execute(state, input, output, &mut next);
         next
@@ -108,11 +122,18 @@ fn random_histories_of_counters_and_locks() {
     agrees_with_the_twin::<OwnedLockObject<2>>(&OwnedLockObject::<2>::model(), sample(OWNED));
 }
 
-/// Unknown tokens need the most care in the model of the lock. The set of all possible tokens must give the same verdicts.
+/// Unknown tokens need the most care in the model of the lock. The set of all possible tokens must
+/// give the same verdicts.
 #[test]
 fn random_histories_of_nondeterministic_objects() {
-    agrees_with_the_twin::<LockObject>(&Determinized(Plain::<LockObject>(std::marker::PhantomData)), sample(WRAPPED));
-    agrees_with_the_twin::<QueueObject>(&Determinized(Plain::<QueueObject>(std::marker::PhantomData)), sample(WRAPPED));
+    agrees_with_the_twin::<LockObject>(
+        &Determinized(Plain::<LockObject>(std::marker::PhantomData)),
+        sample(WRAPPED),
+    );
+    agrees_with_the_twin::<QueueObject>(
+        &Determinized(Plain::<QueueObject>(std::marker::PhantomData)),
+        sample(WRAPPED),
+    );
 }
 
 /// Operations one after the other, except that those with an unknown outcome stay pending.
@@ -131,16 +152,32 @@ fn in_turn<O: Object>(calls: &[(O::Input, Outcome<O::Output>)]) -> Vec<OpOf<O>> 
 #[test]
 fn registers_by_hand() {
     use register::{Action, Input, Output};
-    let write = |value| (Input { key: bytes("x"), action: Action::Write { value: bytes(value) } }, Outcome::Ok(Output::Done));
+    let write = |value| {
+        (
+            Input { key: bytes("x"), action: Action::Write { value: bytes(value) } },
+            Outcome::Ok(Output::Done),
+        )
+    };
     let maybe = |value| (write(value).0, Outcome::Unknown);
     let failed = |value| (write(value).0, Outcome::Fail);
-    let read =
-        |value: Option<&str>| (Input { key: bytes("x"), action: Action::Read }, Outcome::Ok(Output::Value(value.map(bytes))));
-    let judge = |calls: &[_]| is_legal(&register::Register::default(), in_turn::<RegisterObject>(calls));
+    let read = |value: Option<&str>| {
+        (
+            Input { key: bytes("x"), action: Action::Read },
+            Outcome::Ok(Output::Value(value.map(bytes))),
+        )
+    };
+    let judge =
+        |calls: &[_]| is_legal(&register::Register::default(), in_turn::<RegisterObject>(calls));
     assert!(judge(&[read(None), write("1"), read(Some("1"))]));
     assert!(!judge(&[write("1"), write("2"), read(Some("1"))]), "stale");
-    assert!(judge(&[write("1"), maybe("2"), read(Some("1")), read(Some("2"))]), "it took effect late");
-    assert!(!judge(&[write("1"), maybe("2"), read(Some("2")), read(Some("1"))]), "it cannot be undone");
+    assert!(
+        judge(&[write("1"), maybe("2"), read(Some("1")), read(Some("2"))]),
+        "it took effect late"
+    );
+    assert!(
+        !judge(&[write("1"), maybe("2"), read(Some("2")), read(Some("1"))]),
+        "it cannot be undone"
+    );
     assert!(!judge(&[write("1"), failed("2"), read(Some("2"))]), "it surely had no effect");
 }
 
@@ -150,10 +187,15 @@ fn cas_registers_by_hand() {
     let input = |action| Input { key: bytes("x"), action };
     let write = |value| (input(Action::Write { value: bytes(value) }), Outcome::Ok(Output::Done));
     let cas = |expected, value, changed| {
-        (input(Action::Cas { expected: Some(bytes(expected)), value: bytes(value) }), Outcome::Ok(Output::Changed(changed)))
+        (
+            input(Action::Cas { expected: Some(bytes(expected)), value: bytes(value) }),
+            Outcome::Ok(Output::Changed(changed)),
+        )
     };
     let read = |value| (input(Action::Read), Outcome::Ok(Output::Value(Some(bytes(value)))));
-    let judge = |calls: &[_]| is_legal(&cas_register::CasRegister::default(), in_turn::<CasRegisterObject>(calls));
+    let judge = |calls: &[_]| {
+        is_legal(&cas_register::CasRegister::default(), in_turn::<CasRegisterObject>(calls))
+    };
     assert!(judge(&[write("1"), cas("1", "2", true), cas("1", "3", false), read("2")]));
     assert!(!judge(&[write("1"), cas("1", "2", true), cas("1", "3", true)]), "both matched");
     assert!(!judge(&[write("1"), cas("1", "2", false)]), "it was there");
@@ -163,11 +205,17 @@ fn cas_registers_by_hand() {
 fn append_lists_by_hand() {
     use append_list::{Action, Input, Output};
     let input = |action| Input { key: bytes("x"), action };
-    let append = |element| (input(Action::Append { element: bytes(element) }), Outcome::Ok(Output::Done));
+    let append =
+        |element| (input(Action::Append { element: bytes(element) }), Outcome::Ok(Output::Done));
     let maybe = |element| (append(element).0, Outcome::Unknown);
-    let read =
-        |elements: &[&str]| (input(Action::Read), Outcome::Ok(Output::Elements(elements.iter().copied().map(bytes).collect())));
-    let judge = |calls: &[_]| is_legal(&append_list::AppendList, in_turn::<AppendListObject>(calls));
+    let read = |elements: &[&str]| {
+        (
+            input(Action::Read),
+            Outcome::Ok(Output::Elements(elements.iter().copied().map(bytes).collect())),
+        )
+    };
+    let judge =
+        |calls: &[_]| is_legal(&append_list::AppendList, in_turn::<AppendListObject>(calls));
     assert!(judge(&[read(&[]), append("1"), append("2"), read(&["1", "2"])]));
     assert!(!judge(&[append("1"), append("2"), read(&["2", "1"])]), "in the wrong order");
     assert!(!judge(&[append("1"), append("2"), read(&["2"])]), "lost");
@@ -180,13 +228,26 @@ fn append_lists_by_hand() {
 fn sets_by_hand() {
     use set::{Action, Input, Output};
     let input = |action| Input { key: bytes("x"), action };
-    let add = |element, output| (input(Action::Add { element: bytes(element) }), Outcome::Ok(output));
-    let remove = |element, output| (input(Action::Remove { element: bytes(element) }), Outcome::Ok(output));
-    let contains = |element, is| (input(Action::Contains { element: bytes(element) }), Outcome::Ok(Output::Contains(is)));
-    let read =
-        |elements: &[&str]| (input(Action::Read), Outcome::Ok(Output::Elements(elements.iter().copied().map(bytes).collect())));
+    let add =
+        |element, output| (input(Action::Add { element: bytes(element) }), Outcome::Ok(output));
+    let remove =
+        |element, output| (input(Action::Remove { element: bytes(element) }), Outcome::Ok(output));
+    let contains = |element, is| {
+        (input(Action::Contains { element: bytes(element) }), Outcome::Ok(Output::Contains(is)))
+    };
+    let read = |elements: &[&str]| {
+        (
+            input(Action::Read),
+            Outcome::Ok(Output::Elements(elements.iter().copied().map(bytes).collect())),
+        )
+    };
     let judge = |calls: &[_]| is_legal(&set::Set, in_turn::<SetObject>(calls));
-    assert!(judge(&[add("b", Output::Done), add("a", Output::Changed(true)), read(&["a", "b"]), contains("a", true)]));
+    assert!(judge(&[
+        add("b", Output::Done),
+        add("a", Output::Changed(true)),
+        read(&["a", "b"]),
+        contains("a", true)
+    ]));
     assert!(!judge(&[add("a", Output::Done), add("a", Output::Changed(true))]), "it was there");
     assert!(!judge(&[add("a", Output::Done), read(&[])]), "lost");
     assert!(judge(&[add("a", Output::Done), remove("a", Output::Done), contains("a", false)]));
@@ -212,18 +273,34 @@ fn counters_by_hand() {
 fn queues_by_hand() {
     use queue::{Action, Input, Output};
     let input = |action| Input { key: bytes("x"), action };
-    let enqueue = |value| (input(Action::Enqueue { value: bytes(value) }), Outcome::Ok(Output::Done));
-    let dequeue = |value: Option<&str>| (input(Action::Dequeue), Outcome::Ok(Output::Dequeued(value.map(bytes))));
+    let enqueue =
+        |value| (input(Action::Enqueue { value: bytes(value) }), Outcome::Ok(Output::Done));
+    let dequeue = |value: Option<&str>| {
+        (input(Action::Dequeue), Outcome::Ok(Output::Dequeued(value.map(bytes))))
+    };
     let maybe = (input(Action::Dequeue), Outcome::Unknown);
     let refused = (input(Action::Dequeue), Outcome::Fail);
     let judge = |calls: &[_]| is_legal(&queue::Queue, in_turn::<QueueObject>(calls));
-    assert!(judge(&[dequeue(None), enqueue("1"), enqueue("2"), dequeue(Some("1")), dequeue(Some("2")), dequeue(None)]));
+    assert!(judge(&[
+        dequeue(None),
+        enqueue("1"),
+        enqueue("2"),
+        dequeue(Some("1")),
+        dequeue(Some("2")),
+        dequeue(None)
+    ]));
     assert!(!judge(&[enqueue("1"), enqueue("2"), dequeue(Some("2"))]), "not the oldest");
     assert!(!judge(&[enqueue("1"), dequeue(Some("1")), dequeue(Some("1"))]), "twice");
     assert!(!judge(&[enqueue("1"), dequeue(None)]), "lost");
-    assert!(judge(&[enqueue("1"), enqueue("2"), maybe.clone(), dequeue(Some("2"))]), "the unknown one took it");
+    assert!(
+        judge(&[enqueue("1"), enqueue("2"), maybe.clone(), dequeue(Some("2"))]),
+        "the unknown one took it"
+    );
     assert!(judge(&[enqueue("1"), maybe.clone(), dequeue(None)]));
-    assert!(!judge(&[enqueue("1"), enqueue("2"), enqueue("3"), maybe, dequeue(Some("3"))]), "it takes one");
+    assert!(
+        !judge(&[enqueue("1"), enqueue("2"), enqueue("3"), maybe, dequeue(Some("3"))]),
+        "it takes one"
+    );
     assert!(!judge(&[enqueue("1"), refused, dequeue(None)]));
 }
 
@@ -232,19 +309,27 @@ fn locks_by_hand() {
     use lock::{Action, Input, Output};
     let input = |action| Input { key: bytes("x"), action };
     let acquire = |token| (input(Action::Acquire), Outcome::Ok(Output::Acquired(Some(token))));
-    let release = |token| (input(Action::Release { token: Some(token) }), Outcome::Ok(Output::Released));
+    let release =
+        |token| (input(Action::Release { token: Some(token) }), Outcome::Ok(Output::Released));
     let maybe = (input(Action::Acquire), Outcome::Unknown);
     let expires = |token| (input(Action::Release { token: Some(token) }), Outcome::Unknown);
     let judge = |calls: &[_]| is_legal(&lock::Lock, in_turn::<LockObject>(calls));
     assert!(judge(&[acquire(1), release(1), acquire(2), release(2)]));
     assert!(!judge(&[acquire(1), acquire(2)]), "two holders");
     assert!(judge(&[acquire(1), expires(1), acquire(2)]), "the lease ran out");
-    assert!(!judge(&[acquire(1), expires(1), acquire(2), release(1)]), "a late holder is fenced off");
+    assert!(
+        !judge(&[acquire(1), expires(1), acquire(2), release(1)]),
+        "a late holder is fenced off"
+    );
     assert!(!judge(&[acquire(2), release(2), acquire(1)]), "tokens grow");
     assert!(judge(&[maybe.clone(), acquire(1), release(1)]), "it never happened");
-    assert!(judge(&[maybe.clone(), release(4), acquire(5)]), "it did, and somebody found out its token");
+    assert!(
+        judge(&[maybe.clone(), release(4), acquire(5)]),
+        "it did, and somebody found out its token"
+    );
     assert!(!judge(&[maybe.clone(), release(4), acquire(4)]));
-    let not_held = |token| (input(Action::Release { token: Some(token) }), Outcome::Ok(Output::NotHeld));
+    let not_held =
+        |token| (input(Action::Release { token: Some(token) }), Outcome::Ok(Output::NotHeld));
     assert!(judge(&[maybe, not_held(4), release(4)]), "the acquire may come between");
     let untold = (input(Action::Acquire), Outcome::Ok(Output::Acquired(None)));
     assert!(judge(&[untold.clone(), not_held(4), release(5)]));

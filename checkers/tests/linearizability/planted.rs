@@ -1,4 +1,5 @@
-//! Wrong checkers, each with one classic mistake. The comparison with the twin must find each of them.
+//! Wrong checkers, each with one classic mistake. The comparison with the twin must find each of
+//! them.
 //!
 //! Each one is the real checker behind a model or a history with one error.
 
@@ -49,12 +50,18 @@ impl Model for Wrong {
     }
 
     fn init(&self) -> Value {
-        if self.0 == Mistake::TakesAbsentForEmpty { Value::Present(bytes::Bytes::new()) } else { Kv.init() }
+        if self.0 == Mistake::TakesAbsentForEmpty {
+            Value::Present(bytes::Bytes::new())
+        } else {
+            Kv.init()
+        }
     }
 
     fn step(&self, state: &Value, input: &Input, output: Option<&Output>) -> Option<Value> {
         match (input, output) {
-            (Input::Cas { .. }, Some(Output::Changed(false))) if self.0 == Mistake::CountsFailedCasAsDone => {
+            (Input::Cas { .. }, Some(Output::Changed(false)))
+                if self.0 == Mistake::CountsFailedCasAsDone =>
+            {
                 Kv.step(state, input, Some(&Output::Changed(true)))
             }
             _ => Kv.step(state, input, output),
@@ -100,7 +107,8 @@ impl Model for Wrong {
 
 fn wrong_model(mistake: Mistake) -> impl Fn(&[Op]) -> bool {
     move |operations| {
-        let history = History::new(operations.to_vec()).expect("generated histories are well-formed");
+        let history =
+            History::new(operations.to_vec()).expect("generated histories are well-formed");
         matches!(check(&Wrong(mistake), &history, Limits::default()), Verdict::Ok(_))
     }
 }
@@ -113,7 +121,8 @@ fn wrong_history(change: impl Fn(&mut Op)) -> impl Fn(&[Op]) -> bool {
     }
 }
 
-/// The number of random histories on which a checker contradicts the twin: wrongly accepted, and wrongly refused.
+/// The number of random histories on which a checker contradicts the twin: wrongly accepted, and
+/// wrongly refused.
 fn contradictions(finds_order: impl Fn(&[Op]) -> bool) -> [u64; 2] {
     let mut contradictions = [0, 0];
     for (operations, is_linearizable) in &*JUDGED {
@@ -134,7 +143,8 @@ fn the_same_detours_without_a_mistake_contradict_nothing() {
 
 #[test]
 fn a_checker_that_ignores_real_time_is_caught_accepting() {
-    let caught = contradictions(wrong_history(|op| (op.invoked_at, op.returned_at) = (0, u64::MAX)));
+    let caught =
+        contradictions(wrong_history(|op| (op.invoked_at, op.returned_at) = (0, u64::MAX)));
     assert!(caught[0] > 0);
     assert_eq!(caught[1], 0);
 }
@@ -163,7 +173,9 @@ fn a_checker_for_which_unknown_means_never_is_caught_refusing() {
 #[test]
 fn a_checker_for_which_unknown_means_done_is_caught_refusing() {
     let caught = contradictions(wrong_history(|op| {
-        if op.outcome == Outcome::Unknown && matches!(op.input, Input::Put { .. } | Input::Append { .. }) {
+        if op.outcome == Outcome::Unknown
+            && matches!(op.input, Input::Put { .. } | Input::Append { .. })
+        {
             op.outcome = Outcome::Ok(Output::Done);
         }
     }));

@@ -1,5 +1,5 @@
-//! The checker judges a history while it arrives. After each event, its verdict must equal that of the twin on the events so
-//! far.
+//! The checker judges a history while it arrives. After each event, its verdict must equal that of
+//! the twin on the events so far.
 
 use super::generate::{Random, bytes as text, small};
 use super::{KvTwin, Op, sample};
@@ -11,7 +11,8 @@ const HISTORIES: u64 = 20_000;
 
 const WELL_FORMED: &str = "the events are well-formed";
 
-/// An event of an operation, by the operation's index. At the same time, invocations come before returns.
+/// An event of an operation, by the operation's index. At the same time, invocations come before
+/// returns.
 #[derive(Clone, Copy)]
 enum Event {
     Invoke(usize),
@@ -30,7 +31,9 @@ fn events(operations: &[Op]) -> Vec<Event> {
 
 fn feed(stream: &mut Stream<Kv>, operations: &[Op], event: Event) {
     match event {
-        Event::Invoke(place) => stream.invoke(operations[place].id, operations[place].input.clone()),
+        Event::Invoke(place) => {
+            stream.invoke(operations[place].id, operations[place].input.clone())
+        }
         Event::End(place) => stream.end(operations[place].id, operations[place].outcome.clone()),
     }
     .expect(WELL_FORMED);
@@ -41,10 +44,13 @@ fn arrived(operations: &[Op], events: &[Event]) -> Vec<Op> {
     let mut arrived = Vec::new();
     for event in events {
         match *event {
-            Event::Invoke(place) => arrived.push(Op { outcome: Outcome::Unknown, ..operations[place].clone() }),
+            Event::Invoke(place) => {
+                arrived.push(Op { outcome: Outcome::Unknown, ..operations[place].clone() })
+            }
             Event::End(place) => {
                 let id = operations[place].id;
-                let op: &mut Op = arrived.iter_mut().find(|op| op.id == id).expect("it was invoked before");
+                let op: &mut Op =
+                    arrived.iter_mut().find(|op| op.id == id).expect("it was invoked before");
                 op.outcome = operations[place].outcome.clone();
             }
         }
@@ -66,11 +72,20 @@ pub fn compare_streams(histories: u64) {
         for count in 1..=events.len() {
             feed(&mut stream, &operations, events[count - 1]);
             let expected = twin.is_linearizable(&arrived(&operations, &events[..count]));
-            assert_eq!(stream.verdict() == SoFar::Ok, expected, "after {count} events of {operations:#?}");
+            assert_eq!(
+                stream.verdict() == SoFar::Ok,
+                expected,
+                "after {count} events of {operations:#?}"
+            );
             assert_eq!(stream.clone().verdict(), stream.verdict());
         }
-        assert_eq!((stream.in_flight(), stream.waiting()), (0, 0), "at a quiet point nothing waits");
-        // Later events must not make the history legal again, or move the blame to another operation.
+        assert_eq!(
+            (stream.in_flight(), stream.waiting()),
+            (0, 0),
+            "at a quiet point nothing waits"
+        );
+        // Later events must not make the history legal again, or move the blame to another
+        // operation.
         match (stream.verdict(), super::verdict(&operations)) {
             (SoFar::Ok, Verdict::Ok(_)) => {}
             (SoFar::Illegal { key, operation }, Verdict::Illegal(evidence)) => {
@@ -102,7 +117,8 @@ fn nothing_waits_at_quiet_points_of_a_long_history() {
     assert_eq!(stream.verdict(), SoFar::Illegal { key, operation: 1 });
 }
 
-/// The checker forgets all states except those that are still possible, even while two values are possible.
+/// The checker forgets all states except those that are still possible, even while two values are
+/// possible.
 #[test]
 fn states_are_forgotten_but_those_that_are_possible() {
     judge_many_states();
@@ -112,7 +128,9 @@ pub fn judge_many_states() {
     let key = || bytes::Bytes::from_static(b"k");
     let mut stream = Stream::new(Kv, Limits::default());
     for round in 0..1_000 {
-        stream.invoke(0, Input::Put { key: key(), value: text(&format!("{round}")) }).expect(WELL_FORMED);
+        stream
+            .invoke(0, Input::Put { key: key(), value: text(&format!("{round}")) })
+            .expect(WELL_FORMED);
         stream.end(0, Outcome::Ok(Output::Done)).expect(WELL_FORMED);
         for (id, value) in [(1, "a"), (2, "b")] {
             stream.invoke(id, Input::Append { key: key(), value: text(value) }).expect(WELL_FORMED);
@@ -135,5 +153,8 @@ fn events_out_of_order_are_refused() {
     assert_eq!(error.to_string(), "operation 7: found its end, expected an invocation before");
     stream.invoke(7, get()).unwrap();
     let error = stream.invoke(7, get()).unwrap_err();
-    assert_eq!(error.to_string(), "operation 7: found a second invocation while it is in flight, expected its end");
+    assert_eq!(
+        error.to_string(),
+        "operation 7: found a second invocation while it is in flight, expected its end"
+    );
 }

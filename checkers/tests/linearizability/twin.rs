@@ -1,7 +1,7 @@
 //! Linearizability by brute force: every subset of operations, and every state after it.
 //!
-//! The twin is written for small histories, and to be obviously correct. It shares no code and no idea with the checker: it
-//! handles all keys at once, without events and without pruning.
+//! The twin is written for small histories, and to be obviously correct. It shares no code and no
+//! idea with the checker: it handles all keys at once, without events and without pruning.
 //! Not here: the behaviour of the objects (`objects`).
 
 use super::objects::Object;
@@ -29,7 +29,8 @@ impl<O: Object> Default for Twin<O> {
 impl<O: Object> Twin<O> {
     /// True if the operations, on two keys, have an order that explains them.
     pub fn is_linearizable(&mut self, operations: &[OpOf<O>]) -> bool {
-        let ops: Vec<&OpOf<O>> = operations.iter().filter(|op| op.outcome != Outcome::Fail).collect();
+        let ops: Vec<&OpOf<O>> =
+            operations.iter().filter(|op| op.outcome != Outcome::Fail).collect();
         let before: Vec<usize> = ops.iter().map(|op| predecessors::<O>(&ops, op)).collect();
         let subsets = 1 << ops.len();
         self.after.resize_with(subsets.max(self.after.len()), Vec::new);
@@ -53,7 +54,8 @@ impl<O: Object> Twin<O> {
         !self.after[subsets - 1].is_empty()
     }
 
-    /// With an answer, adds the states after it. Without one, adds the states with the effect and the state without it.
+    /// With an answer, adds the states after it. Without one, adds the states with the effect and
+    /// the state without it.
     fn add_results(&mut self, subset: usize, op: &OpOf<O>, states: &States<O>) {
         if op.outcome == Outcome::Unknown {
             self.after[subset].push(states.clone());
@@ -70,6 +72,7 @@ impl<O: Object> Twin<O> {
 
 /// The operations that returned before `later` was invoked, as a bit set.
 fn predecessors<O: Object>(ops: &[&OpOf<O>], later: &OpOf<O>) -> usize {
-    let precedes = |op: &OpOf<O>| op.outcome != Outcome::Unknown && op.returned_at < later.invoked_at;
+    let precedes =
+        |op: &OpOf<O>| op.outcome != Outcome::Unknown && op.returned_at < later.invoked_at;
     ops.iter().enumerate().map(|(index, op)| usize::from(precedes(op)) << index).sum()
 }

@@ -1,7 +1,8 @@
 //! Small histories among so many pending operations that a set needs several words.
 //!
-//! The additional operations are compare-and-sets with an unknown outcome that expect a value that was never written. So they do not
-//! change the verdict. They are invoked first, so that the real operations get the slots after them.
+//! The additional operations are compare-and-sets with an unknown outcome that expect a value that
+//! was never written. So they do not change the verdict. They are invoked first, so that the real
+//! operations get the slots after them.
 
 use super::generate::{KEYS, Random, bytes, small};
 use super::{KvTwin, Op};
@@ -35,11 +36,25 @@ pub fn compare_wide(histories: u64) {
         assert_eq!(found, Some(expected), "{verdict:?}\n{history:#?}");
         legal += u64::from(expected);
     }
-    assert!((histories / 5..histories * 4 / 5).contains(&legal), "one-sided: {legal} of {histories} are linearizable");
+    assert!(
+        (histories / 5..histories * 4 / 5).contains(&legal),
+        "one-sided: {legal} of {histories} are linearizable"
+    );
 }
 
 fn idle(number: u64) -> Op {
     let key = bytes(KEYS[usize::from(number % 2 == 1)]);
-    let input = Input::Cas { key, expected: Some(bytes("never written")), value: bytes(&format!("!{number}")) };
-    Op { id: 100 + number, client: 100 + number, input, outcome: Outcome::Unknown, invoked_at: 0, returned_at: 0 }
+    let input = Input::Cas {
+        key,
+        expected: Some(bytes("never written")),
+        value: bytes(&format!("!{number}")),
+    };
+    Op {
+        id: 100 + number,
+        client: 100 + number,
+        input,
+        outcome: Outcome::Unknown,
+        invoked_at: 0,
+        returned_at: 0,
+    }
 }

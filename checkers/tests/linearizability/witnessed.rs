@@ -21,20 +21,33 @@ pub fn compare_witnesses(histories: u64) {
     let mut verdicts = [0, 0];
     for _ in 0..histories {
         let operations = small(&mut random);
-        let history = History::new(operations.clone()).expect("generated histories are well-formed");
+        let history =
+            History::new(operations.clone()).expect("generated histories are well-formed");
         let mut positions = vec![None; operations.len()];
         if let Verdict::Ok(orders) = verdict(&operations) {
             for (position, id) in (0..).zip(orders.values().flatten()) {
-                let place = operations.iter().position(|op| op.id == *id).expect("an order holds ids of the history");
+                let place = operations
+                    .iter()
+                    .position(|op| op.id == *id)
+                    .expect("an order holds ids of the history");
                 positions[place] = Some(position);
             }
             assert_eq!(verify_witness(&Kv, &history, &positions), Some(orders.clone()));
-            // A replicated log reports an order in this way: a read has the position of the last write before it.
+            // A replicated log reports an order in this way: a read has the position of the last
+            // write before it.
             let mut log = positions.clone();
             let mut last = BTreeMap::new();
-            for (key, id) in orders.iter().flat_map(|(key, order)| order.iter().map(move |id| (key, id))) {
-                let place = operations.iter().position(|op| op.id == *id).expect("an order holds ids of the history");
-                if Kv.is_read_only(Call { input: &operations[place].input, output: operations[place].outcome.output() }) {
+            for (key, id) in
+                orders.iter().flat_map(|(key, order)| order.iter().map(move |id| (key, id)))
+            {
+                let place = operations
+                    .iter()
+                    .position(|op| op.id == *id)
+                    .expect("an order holds ids of the history");
+                if Kv.is_read_only(Call {
+                    input: &operations[place].input,
+                    output: operations[place].outcome.output(),
+                }) {
                     log[place] = last.get(key).copied().flatten().or(Some(0));
                 } else {
                     log[place] = log[place].map(|position| position + 1);

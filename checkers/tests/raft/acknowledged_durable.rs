@@ -12,7 +12,8 @@ fn an_acknowledgement_leaves_before_the_sync() {
     let durable = story.sync(2);
     let appended = story.append(2, 1);
     let ack = Observation::AckSent { node: 2, term: 1, index: 2 };
-    let message = "node 2 acknowledged index 2 in term 1, but its disk has promised its log up to index 1 only";
+    let message = "node 2 acknowledged index 2 in term 1, but its disk has promised its log up to \
+                   index 1 only";
     story.clone().breaks(ack, AcknowledgedDurable, message, &[durable, appended]);
     story.ok(Observation::AckSent { node: 2, term: 1, index: 1 });
     story.ok(Observation::AckSent { node: 2, term: 1, index: 0 });
@@ -33,7 +34,8 @@ fn an_acknowledgement_of_what_replaced_the_durable_entry() {
     let own = story.hash_at(2, 1);
     let ack = Observation::AckSent { node: 2, term: 3, index: 1 };
     let message = format!(
-        "node 2 acknowledged index 1 in term 3, but its log has hash {own:016x} there, and its disk has promised hash {promised:016x}"
+        "node 2 acknowledged index 1 in term 3, but its log has hash {own:016x} there, and its \
+         disk has promised hash {promised:016x}"
     );
     story.clone().breaks(ack, AcknowledgedDurable, &message, &[durable, appended]);
     // An acknowledgement on its way to the leader of term 1 refers to the old entry.
@@ -43,8 +45,8 @@ fn an_acknowledgement_of_what_replaced_the_durable_entry() {
     story.ok(ack);
 }
 
-/// The entry is durable, but the term of the acknowledgement is not. After a crash the node would be back in term 1 and obey
-/// the leader of term 2, which may replace the entry.
+/// The entry is durable, but the term of the acknowledgement is not. After a crash the node would
+/// be back in term 1 and obey the leader of term 2, which may replace the entry.
 #[test]
 fn an_acknowledgement_in_a_term_that_a_crash_takes() {
     let mut story = Story::of(3);
@@ -74,10 +76,12 @@ fn a_vote_leaves_before_the_sync() {
     let durable = story.ok(Observation::DurableVote { node: 2, term: 3, vote: Some(1) });
     let decided = story.ok(Observation::Vote { node: 2, term: 4, candidate: 3 });
     let sent = Observation::VoteSent { node: 2, term: 4, candidate: 3 };
-    let message = "the vote of node 2 for node 3 in term 4 left it, but its disk has promised term 3 with a vote for node 1";
+    let message = "the vote of node 2 for node 3 in term 4 left it, but its disk has promised term \
+                   3 with a vote for node 1";
     story.clone().breaks(sent, AcknowledgedDurable, message, &[durable, decided]);
     let term_only = story.ok(Observation::DurableVote { node: 2, term: 4, vote: None });
-    let message = "the vote of node 2 for node 3 in term 4 left it, but its disk has promised term 4 with no vote";
+    let message = "the vote of node 2 for node 3 in term 4 left it, but its disk has promised term \
+                   4 with no vote";
     story.clone().breaks(sent, AcknowledgedDurable, message, &[decided, term_only]);
     story.ok(Observation::DurableVote { node: 2, term: 4, vote: Some(3) });
     story.ok(sent);
@@ -96,7 +100,8 @@ fn a_commit_without_a_durable_quorum() {
     story.ok(Observation::Append { node: 3, index: 1, term, hash });
     let commit = Observation::Commit { node: 1, term: 1, index: 1 };
     let message = format!(
-        "node 1 committed index 1 (hash {hash:016x}) in term 1, but only the disks of nodes [1, 2] have promised it, not those of [3, 4, 5]"
+        "node 1 committed index 1 (hash {hash:016x}) in term 1, but only the disks of nodes [1, 2] \
+         have promised it, not those of [3, 4, 5]"
     );
     // Of the nodes without the entry, only node 3 has promised anything so far: its vote.
     story.clone().breaks(commit, AcknowledgedDurable, &message, &[own_vote + 7, appended]);
@@ -132,7 +137,10 @@ fn a_commit_needs_a_quorum_of_each_set_of_voters() {
     doubted.checker.doubt_voters(1);
     doubted.ok(commit);
     story.follow(3, 1, 1);
-    assert!(story.clone().checker.observe(99, 0, &commit).is_err(), "node 3 is no majority of the second set");
+    assert!(
+        story.clone().checker.observe(99, 0, &commit).is_err(),
+        "node 3 is no majority of the second set"
+    );
     story.follow(4, 1, 1);
     story.ok(commit);
 }
@@ -146,7 +154,12 @@ fn a_disk_promises_an_entry_without_what_is_before_it() {
     story.append(2, 1);
     let (term, hash) = story.log(2)[2];
     let message = "the disk of node 2 promised index 3 without the entries after index 1";
-    story.breaks(Observation::DurableAppend { node: 2, index: 3, term, hash }, AcknowledgedDurable, message, &[durable]);
+    story.breaks(
+        Observation::DurableAppend { node: 2, index: 3, term, hash },
+        AcknowledgedDurable,
+        message,
+        &[durable],
+    );
 }
 
 #[test]
@@ -154,9 +167,16 @@ fn a_disk_takes_a_promise_back() {
     let mut story = Story::of(3);
     let durable = story.ok(Observation::DurableVote { node: 2, term: 4, vote: Some(3) });
     for (term, vote) in [(3, Some(3)), (4, None), (4, Some(1))] {
-        let message =
-            format!("the disk of node 2 promised term {term} with vote {vote:?} after it had promised term 4 with vote Some(3)");
-        story.clone().breaks(Observation::DurableVote { node: 2, term, vote }, AcknowledgedDurable, &message, &[durable]);
+        let message = format!(
+            "the disk of node 2 promised term {term} with vote {vote:?} after it had promised term \
+             4 with vote Some(3)"
+        );
+        story.clone().breaks(
+            Observation::DurableVote { node: 2, term, vote },
+            AcknowledgedDurable,
+            &message,
+            &[durable],
+        );
     }
     story.ok(Observation::DurableVote { node: 2, term: 4, vote: Some(3) });
     story.ok(Observation::DurableVote { node: 2, term: 5, vote: None });

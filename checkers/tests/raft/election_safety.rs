@@ -10,7 +10,12 @@ fn two_leaders_in_one_term() {
     let mut story = Story::of(5);
     let first = story.elect(1, 4, &[2, 3]);
     story.campaign(5, 4, &[4]);
-    story.breaks(leader(5, 4), ElectionSafety, "nodes 1 and 5 both became leader in term 4", &[first]);
+    story.breaks(
+        leader(5, 4),
+        ElectionSafety,
+        "nodes 1 and 5 both became leader in term 4",
+        &[first],
+    );
 }
 
 #[test]
@@ -31,11 +36,16 @@ fn a_second_vote_within_one_boot() {
     let first = story.ok(Observation::Vote { node: 3, term: 2, candidate: 1 });
     story.ok(Observation::Vote { node: 3, term: 2, candidate: 1 });
     let second = Observation::Vote { node: 3, term: 2, candidate: 2 };
-    story.breaks(second, ElectionSafety, "node 3 voted for node 2 in term 2, in which it had voted for node 1", &[first]);
+    story.breaks(
+        second,
+        ElectionSafety,
+        "node 3 voted for node 2 in term 2, in which it had voted for node 1",
+        &[first],
+    );
 }
 
-/// The vote was durable and sent. A durable higher term then lets the node forget the vote, so that only the checker still
-/// knows it.
+/// The vote was durable and sent. A durable higher term then lets the node forget the vote, so that
+/// only the checker still knows it.
 #[test]
 fn a_second_vote_after_a_crash() {
     let mut story = Story::of(3);
@@ -45,7 +55,12 @@ fn a_second_vote_after_a_crash() {
     let started = story.started(3, 3, Some(1), 0);
     story.ok(started);
     let second = Observation::Vote { node: 3, term: 3, candidate: 2 };
-    story.breaks(second, ElectionSafety, "node 3 voted for node 2 in term 3, in which it had voted for node 1", &[sent]);
+    story.breaks(
+        second,
+        ElectionSafety,
+        "node 3 voted for node 2 in term 3, in which it had voted for node 1",
+        &[sent],
+    );
 }
 
 #[test]
@@ -54,7 +69,12 @@ fn what_leaves_is_what_was_decided() {
     let decided = story.ok(Observation::Vote { node: 3, term: 2, candidate: 1 });
     story.ok(Observation::DurableVote { node: 3, term: 2, vote: Some(1) });
     let other = Observation::VoteSent { node: 3, term: 2, candidate: 2 };
-    story.breaks(other, ElectionSafety, "node 3 voted for node 2 in term 2, in which it had voted for node 1", &[decided]);
+    story.breaks(
+        other,
+        ElectionSafety,
+        "node 3 voted for node 2 in term 2, in which it had voted for node 1",
+        &[decided],
+    );
 }
 
 #[test]

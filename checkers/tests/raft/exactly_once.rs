@@ -13,7 +13,8 @@ fn effect(node: u64, index: u64, sequence: u64) -> Observation {
 fn a_command_takes_effect_twice_on_one_node() {
     let mut story = Story::with_entries(5);
     let first = story.ok(effect(1, 3, 8));
-    let message = "command 8 of session 40 took effect twice: at index 3 on node 1 and at index 5 on node 1";
+    let message =
+        "command 8 of session 40 took effect twice: at index 3 on node 1 and at index 5 on node 1";
     story.breaks(effect(1, 5, 8), ExactlyOnce, message, &[first]);
 }
 
@@ -22,7 +23,10 @@ fn a_command_takes_effect_twice_on_one_node() {
 fn a_command_takes_effect_at_different_indexes_on_two_nodes() {
     let mut story = Story::with_entries(5);
     let first = story.ok(effect(1, 3, u64::MAX));
-    let message = format!("command {} of session 40 took effect twice: at index 3 on node 1 and at index 4 on node 2", u64::MAX);
+    let message = format!(
+        "command {} of session 40 took effect twice: at index 3 on node 1 and at index 4 on node 2",
+        u64::MAX
+    );
     story.breaks(effect(2, 4, u64::MAX), ExactlyOnce, &message, &[first]);
 }
 

@@ -2,7 +2,8 @@
 
 use squall_checkers::raft::{Claim, Observation, Refusal, Role};
 use squall_checkers::violation::Property::{
-    AcknowledgedDurable, ElectionSafety, LeaderCompleteness, Linearizability, Liveness, Monotone, StateMachineSafety,
+    AcknowledgedDurable, ElectionSafety, LeaderCompleteness, Linearizability, Liveness, Monotone,
+    StateMachineSafety,
 };
 
 use super::story::Story;
@@ -33,7 +34,8 @@ fn a_leader_has_committed_what_it_says() {
     let committed = story.commit(1, 1, 2);
     let append = |commit| Claim::Append { node: 1, to: 2, term: 1, commit };
     story.is_true(append(2));
-    let message = "node 1 says that it has committed up to index 3, and has committed up to index 2";
+    let message =
+        "node 1 says that it has committed up to index 3, and has committed up to index 2";
     story.is_false(append(3), Monotone, message, &[committed]);
 }
 
@@ -47,7 +49,8 @@ fn a_heartbeat_commits_only_what_its_receiver_has_acknowledged() {
     let heartbeat = |to, commit| Claim::Heartbeat { node: 1, to, term: 1, commit };
     story.is_true(heartbeat(2, 3));
     story.is_true(heartbeat(3, 2));
-    let message = "node 1 lets node 3 commit up to index 3 in term 1, in which node 3 has acknowledged index 2 only";
+    let message = "node 1 lets node 3 commit up to index 3 in term 1, in which node 3 has \
+                   acknowledged index 2 only";
     story.is_false(heartbeat(3, 3), StateMachineSafety, message, &[acked]);
     // An acknowledgement in a later term hides how much it had acknowledged in this one.
     story.ok(Observation::Term { node: 3, term: 2 });
@@ -63,7 +66,8 @@ fn a_new_leader_knows_nothing_of_earlier_acknowledgements() {
     story.elect(2, 2, &[3]);
     let heartbeat = |commit| Claim::Heartbeat { node: 2, to: 3, term: 2, commit };
     story.is_true(heartbeat(0));
-    let message = "node 2 lets node 3 commit up to index 2 in term 2, in which node 3 has acknowledged index 0 only";
+    let message = "node 2 lets node 3 commit up to index 2 in term 2, in which node 3 has \
+                   acknowledged index 0 only";
     story.is_false(heartbeat(2), StateMachineSafety, message, &[acked]);
 }
 
@@ -72,15 +76,24 @@ fn who_asks_for_votes_names_the_end_of_its_log() {
     let mut story = Story::of(3);
     let first = story.append(2, 1);
     let pre_vote = |last_index| Claim::PreVoteRequest { node: 2, to: 3, last_term: 1, last_index };
-    let vote = |last_term, last_index| Claim::VoteRequest { node: 2, to: 3, term: 2, last_term, last_index };
+    let vote = |last_term, last_index| Claim::VoteRequest {
+        node: 2,
+        to: 3,
+        term: 2,
+        last_term,
+        last_index,
+    };
     story.is_true(pre_vote(1));
-    let message = "node 2 asks for votes with a log that ends at index 2 of term 1, and its log ended at index 1 of term 1";
+    let message = "node 2 asks for votes with a log that ends at index 2 of term 1, and its log \
+                   ended at index 1 of term 1";
     story.is_false(pre_vote(2), LeaderCompleteness, message, &[first]);
     story.ok(candidate(2, 2));
-    // The request waits for the disk. The candidate has lost the election meanwhile, and follows the leader.
+    // The request waits for the disk. The candidate has lost the election meanwhile, and follows
+    // the leader.
     story.append(2, 2);
     story.is_true(vote(1, 1));
-    let message = "node 2 asks for votes with a log that ends at index 1 of term 2, and its log ended at index 1 of term 1";
+    let message = "node 2 asks for votes with a log that ends at index 1 of term 2, and its log \
+                   ended at index 1 of term 1";
     story.is_false(vote(2, 1), LeaderCompleteness, message, &[first]);
 }
 
@@ -97,8 +110,14 @@ fn a_vote_goes_to_a_log_that_misses_nothing() {
     story.append(1, 1);
     story.append(1, 2);
     story.is_true(Claim::VoteGranted { node: 1, to: 2, term: 2 });
-    let message = "node 3 votes for node 2 in term 2, whose log ends at index 1 of term 1, and its own log reached index 2 of term 1 already";
-    story.is_false(Claim::VoteGranted { node: 3, to: 2, term: 2 }, LeaderCompleteness, message, &[decided]);
+    let message = "node 3 votes for node 2 in term 2, whose log ends at index 1 of term 1, and its \
+                   own log reached index 2 of term 1 already";
+    story.is_false(
+        Claim::VoteGranted { node: 3, to: 2, term: 2 },
+        LeaderCompleteness,
+        message,
+        &[decided],
+    );
 }
 
 #[test]
@@ -129,7 +148,8 @@ fn logs_match_where_a_follower_says_so() {
     story.is_true(matches(0));
     let (own, theirs) = (story.hash_at(3, 1), story.hash_at(1, 1));
     let message = format!(
-        "node 3 says that its log equals that of the leader node 1 up to index 1, where it has hash {own:016x} and the leader hash {theirs:016x}"
+        "node 3 says that its log equals that of the leader node 1 up to index 1, where it has \
+         hash {own:016x} and the leader hash {theirs:016x}"
     );
     story.is_false(matches(1), AcknowledgedDurable, &message, &entries);
     // The acknowledgement is late: the node has moved on, and its log may have changed.
@@ -143,7 +163,14 @@ fn logs_match_where_a_follower_says_so() {
 #[test]
 fn logs_differ_where_a_follower_says_so() {
     let (mut story, [own, _]) = conflict();
-    let differs = |hint_term, hint_index| Claim::LogsDiffer { node: 3, to: 1, term: 2, index: 1, hint_term, hint_index };
+    let differs = |hint_term, hint_index| Claim::LogsDiffer {
+        node: 3,
+        to: 1,
+        term: 2,
+        index: 1,
+        hint_term,
+        hint_index,
+    };
     story.is_true(differs(0, 0));
     story.is_true(differs(1, 1));
     let message = "node 3 names index 1 of term 2 as an entry of its log, and has no such entry";
@@ -153,7 +180,8 @@ fn logs_differ_where_a_follower_says_so() {
     story.truncate(3, 0);
     let (term, hash) = story.log(1)[0];
     let taken = story.ok(Observation::Append { node: 3, index: 1, term, hash });
-    let message = "node 3 says that its log differs from that of the leader node 1 at index 1, and they are equal";
+    let message = "node 3 says that its log differs from that of the leader node 1 at index 1, and \
+                   they are equal";
     story.is_false(differs(0, 0), Liveness, message, &[taken]);
 }
 
@@ -175,7 +203,8 @@ fn nobody_refuses_what_honest_members_send() {
     let refused = |node, from, why| Claim::Refused { node, from, term: 4, what: "append", why };
     let message = "node 2 refuses `append` of term 4 from node 1, as one that no member may send";
     story.is_false(refused(2, 1, Refusal::Impossible), Liveness, message, &[]);
-    let message = "node 2 refuses `append` of term 4 from node 1, because it contradicts what is committed up to index 0";
+    let message = "node 2 refuses `append` of term 4 from node 1, because it contradicts what is \
+                   committed up to index 0";
     story.is_false(refused(2, 1, Refusal::ContradictsCommitted), LeaderCompleteness, message, &[]);
     let message = "node 1 refuses `append` of term 4 from node 2, though it leads this term";
     story.is_false(refused(1, 2, Refusal::ForTheLeader), Liveness, message, &[elected]);
@@ -196,7 +225,8 @@ fn an_answer_comes_from_a_state_that_the_node_has_and_that_is_new_enough() {
     story.is_true(answered(1, 0));
     let message = "node 1 answers from its state after index 3, and has applied index 2 only";
     story.is_false(answered(3, 3), Monotone, message, &[applied]);
-    let message = "node 1 answers a read from its state after index 2, and index 3 was committed when it took the read";
+    let message = "node 1 answers a read from its state after index 2, and index 3 was committed \
+                   when it took the read";
     story.is_false(answered(2, 3), Linearizability, message, &[applied]);
 }
 
@@ -206,7 +236,14 @@ fn what_is_not_known_is_not_judged() {
     story.ok(Observation::Stopped { node: 3 });
     story.ok(Observation::StartedDamaged { node: 3, boot: 2, term: 2, vote: None, last_index: 1 });
     story.is_true(Claim::LogsMatch { node: 3, to: 1, term: 2, index: 1 });
-    story.is_true(Claim::LogsDiffer { node: 3, to: 1, term: 2, index: 1, hint_term: 2, hint_index: 1 });
+    story.is_true(Claim::LogsDiffer {
+        node: 3,
+        to: 1,
+        term: 2,
+        index: 1,
+        hint_term: 2,
+        hint_index: 1,
+    });
     story.is_true(Claim::PreVoteRequest { node: 3, to: 1, last_term: 9, last_index: 9 });
     story.is_true(Claim::VoteGranted { node: 3, to: 2, term: 2 });
     story.is_true(Claim::Append { node: 9, to: 1, term: 2, commit: 7 });
@@ -217,7 +254,13 @@ fn what_is_not_known_is_not_judged() {
 fn a_repaired_log_is_judged_again() {
     let mut story = Story::with_entries(3);
     story.ok(Observation::Stopped { node: 3 });
-    story.ok(Observation::StartedDamaged { node: 3, boot: 2, term: 1, vote: Some(1), last_index: 3 });
+    story.ok(Observation::StartedDamaged {
+        node: 3,
+        boot: 2,
+        term: 1,
+        vote: Some(1),
+        last_index: 3,
+    });
     let pre_vote = |last_index| Claim::PreVoteRequest { node: 3, to: 1, last_term: 1, last_index };
     story.is_true(pre_vote(9));
     let mut last = 0;
@@ -226,6 +269,7 @@ fn a_repaired_log_is_judged_again() {
         last = story.ok(Observation::Repaired { node: 3, index, term: 1, hash });
     }
     story.is_true(pre_vote(3));
-    let message = "node 3 asks for votes with a log that ends at index 9 of term 1, and its log ended at index 3 of term 1";
+    let message = "node 3 asks for votes with a log that ends at index 9 of term 1, and its log \
+                   ended at index 3 of term 1";
     story.is_false(pre_vote(9), LeaderCompleteness, message, &[last]);
 }

@@ -24,7 +24,8 @@ fn a_leader_without_a_committed_entry() {
     let hash = story.hash_at(1, 1);
     story.campaign(4, 2, &[5, 3]);
     let message = format!(
-        "node 4 leads term 2 without the entry of term 1 (hash {hash:016x}) at index 1, which node 1 committed in term 1: its log ends at index 0"
+        "node 4 leads term 2 without the entry of term 1 (hash {hash:016x}) at index 1, which node \
+         1 committed in term 1: its log ends at index 0"
     );
     story.breaks(leader(4, 2), LeaderCompleteness, &message, &[committed]);
 }
@@ -38,7 +39,8 @@ fn a_leader_with_another_entry_there() {
     let own = story.ok(Observation::Append { node: 5, index: 2, term: 3, hash: 0xbad });
     story.campaign(5, 4, &[4, 3]);
     let message = format!(
-        "node 5 leads term 4 without the entry of term 1 (hash {hash:016x}) at index 2, which node 1 committed in term 1: its log has one of term 3 (hash 0000000000000bad) there"
+        "node 5 leads term 4 without the entry of term 1 (hash {hash:016x}) at index 2, which node \
+         1 committed in term 1: its log has one of term 3 (hash 0000000000000bad) there"
     );
     story.breaks(leader(5, 4), LeaderCompleteness, &message, &[committed, own]);
 }
@@ -77,7 +79,8 @@ fn a_late_commit_in_an_old_term_binds_who_leads_already() {
     // Node 2 is in both the quorum of term 1 and that of term 2. It wrongly permitted both.
     let committed = Observation::Commit { node: 1, term: 1, index: 1 };
     let message = format!(
-        "node 3 leads term 2 without the entry of term 1 (hash {hash:016x}) at index 1, which node 1 committed in term 1: its log ends at index 0"
+        "node 3 leads term 2 without the entry of term 1 (hash {hash:016x}) at index 1, which node \
+         1 committed in term 1: its log ends at index 0"
     );
     story.breaks(committed, LeaderCompleteness, &message, &[elected]);
 }

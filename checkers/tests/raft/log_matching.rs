@@ -12,9 +12,12 @@ fn two_nodes_have_different_entries_of_one_index_and_term() {
     let first = story.append(1, 2);
     story.append(2, 1);
     let other = story.next_append(2, 2, 77);
-    let (Observation::Append { hash: theirs, .. }, own) = (other, story.hash_at(1, 2)) else { unreachable!() };
+    let (Observation::Append { hash: theirs, .. }, own) = (other, story.hash_at(1, 2)) else {
+        unreachable!()
+    };
     let message = format!(
-        "the logs of nodes 1 and 2 both have an entry of term 2 at index 2, but differ up to it: hash {own:016x} and {theirs:016x}"
+        "the logs of nodes 1 and 2 both have an entry of term 2 at index 2, but differ up to it: \
+         hash {own:016x} and {theirs:016x}"
     );
     story.breaks(other, LogMatching, &message, &[first]);
 }
@@ -30,7 +33,8 @@ fn the_entry_was_overwritten_long_ago() {
     let other = story.next_append(3, 2, 77);
     let Observation::Append { hash: theirs, .. } = other else { unreachable!() };
     let message = format!(
-        "the logs of nodes 2 and 3 both have an entry of term 2 at index 1, but differ up to it: hash {own:016x} and {theirs:016x}"
+        "the logs of nodes 2 and 3 both have an entry of term 2 at index 1, but differ up to it: \
+         hash {own:016x} and {theirs:016x}"
     );
     story.breaks(other, LogMatching, &message, &[first]);
 }
@@ -40,7 +44,12 @@ fn a_log_with_a_hole() {
     let mut story = Story::of(3);
     let last = story.append(1, 1);
     let hole = Observation::Append { node: 1, index: 3, term: 1, hash: 9 };
-    story.breaks(hole, LogMatching, "node 1 appended index 3 of term 1 to a log that ends at index 1", &[last]);
+    story.breaks(
+        hole,
+        LogMatching,
+        "node 1 appended index 3 of term 1 to a log that ends at index 1",
+        &[last],
+    );
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Hand-made streams that each break one invariant of Raft, beside the most similar legal stream.
 //!
-//! The violation must name the property and contain the sentence, the nodes, terms and indexes, and the earlier events that led
-//! to it. Read next: [`story`], which builds the streams.
+//! The violation must name the property and contain the sentence, the nodes, terms and indexes, and
+//! the earlier events that led to it. Read next: [`story`], which builds the streams.
 
 mod acknowledged_durable;
 mod arbitrary;

@@ -1,5 +1,5 @@
-//! Terms, commit indexes and applied indexes only rise. The log reaches at least to the commit index, and the commit
-//! index at least to the applied index.
+//! Terms, commit indexes and applied indexes only rise. The log reaches at least to the commit
+//! index, and the commit index at least to the applied index.
 
 use squall_checkers::raft::{Observation, Role};
 use squall_checkers::violation::Property::Monotone;
@@ -35,7 +35,12 @@ fn a_recovered_term_is_below_the_promised_one() {
     story.ok(Observation::Stopped { node: 2 });
     let mut legal = story.clone();
     let started = story.started(2, 4, None, 0);
-    story.breaks(started, Monotone, "node 2 recovered term 4, and its disk had promised term 5", &[promised]);
+    story.breaks(
+        started,
+        Monotone,
+        "node 2 recovered term 4, and its disk had promised term 5",
+        &[promised],
+    );
     let started = legal.started(2, 5, None, 0);
     legal.ok(started);
     legal.ok(Observation::Term { node: 2, term: 6 });
@@ -82,10 +87,21 @@ fn a_cut_below_the_commit_index() {
     let (first, mut legal) = (story.clone().log(3)[0], story.clone());
     let message = "the commit index 2 of node 3 is past the end of its log, which is index 1";
     let mut probe = story.clone();
-    let violation = probe.checker.observe(500, 0, &Observation::Truncate { node: 3, last_index: 1 }).unwrap_err();
-    assert!(violation.evidence[0].what.contains(&format!("{:016x}", first.1)), "the entry that is the last now");
+    let violation = probe
+        .checker
+        .observe(500, 0, &Observation::Truncate { node: 3, last_index: 1 })
+        .unwrap_err();
+    assert!(
+        violation.evidence[0].what.contains(&format!("{:016x}", first.1)),
+        "the entry that is the last now"
+    );
     let appended = violation.evidence[0].event;
-    story.breaks(Observation::Truncate { node: 3, last_index: 1 }, Monotone, message, &[appended, committed]);
+    story.breaks(
+        Observation::Truncate { node: 3, last_index: 1 },
+        Monotone,
+        message,
+        &[appended, committed],
+    );
     legal.truncate(3, 2);
 }
 
@@ -96,7 +112,12 @@ fn an_applied_index_falls_or_repeats() {
     let last = story.ok(Observation::Apply { node: 1, index: 2, digest: 2 });
     for (index, digest) in [(1, 1), (2, 2)] {
         let message = format!("node 1 applied index {index} after it had applied index 2");
-        story.clone().breaks(Observation::Apply { node: 1, index, digest }, Monotone, &message, &[last]);
+        story.clone().breaks(
+            Observation::Apply { node: 1, index, digest },
+            Monotone,
+            &message,
+            &[last],
+        );
     }
     story.ok(Observation::Apply { node: 1, index: 3, digest: 3 });
 }
@@ -111,7 +132,12 @@ fn an_applied_index_beyond_the_commit_index() {
         story.ok(Observation::Apply { node: 1, index, digest: index });
     }
     let message = "node 1 applied index 4, and has committed up to index 3 only";
-    story.breaks(Observation::Apply { node: 1, index: 4, digest: 4 }, Monotone, message, &[committed]);
+    story.breaks(
+        Observation::Apply { node: 1, index: 4, digest: 4 },
+        Monotone,
+        message,
+        &[committed],
+    );
     legal.follow(2, 1, 1);
     legal.commit(1, 1, 4);
     legal.ok(Observation::Apply { node: 1, index: 4, digest: 4 });

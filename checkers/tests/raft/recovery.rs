@@ -1,4 +1,5 @@
-//! A disk must return everything that it had promised before the crash. Of the rest, any part may survive.
+//! A disk must return everything that it had promised before the crash. Of the rest, any part may
+//! survive.
 
 use squall_checkers::raft::{Observation, RaftChecker};
 use squall_checkers::violation::Property::AcknowledgedDurable;
@@ -23,19 +24,21 @@ fn two_of_four_promised() -> (Story, u64, u64) {
 fn promised_entries_are_lost() {
     let (mut story, durable, acked) = two_of_four_promised();
     let started = story.started(2, 1, None, 1);
-    let message = "node 2 recovered a log up to index 1, its disk had promised it up to index 2 of term 1";
+    let message =
+        "node 2 recovered a log up to index 1, its disk had promised it up to index 2 of term 1";
     story.breaks(started, AcknowledgedDurable, message, &[durable, acked]);
 }
 
-/// A recovery takes promised entries for torn and overwrites them. Its syncs promise only the rest, but another crash must not
-/// hide the loss.
+/// A recovery takes promised entries for torn and overwrites them. Its syncs promise only the rest,
+/// but another crash must not hide the loss.
 #[test]
 fn promised_entries_are_overwritten_by_a_recovery() {
     let (mut story, _, acked) = two_of_four_promised();
     let cut = story.ok(Observation::DurableTruncate { node: 2, last_index: 1 });
     story.ok(Observation::Stopped { node: 2 });
     let started = story.started(2, 1, None, 1);
-    let message = "node 2 recovered a log up to index 1, its disk had promised it up to index 2 of term 1";
+    let message =
+        "node 2 recovered a log up to index 1, its disk had promised it up to index 2 of term 1";
     story.breaks(started, AcknowledgedDurable, message, &[acked, cut]);
 }
 
@@ -56,8 +59,8 @@ fn anything_from_what_was_promised_to_what_was_written_may_return() {
     }
 }
 
-/// The process was killed, but the machine kept running. So the page cache returned entries that were never synced. They must
-/// not be acknowledged before a sync.
+/// The process was killed, but the machine kept running. So the page cache returned entries that
+/// were never synced. They must not be acknowledged before a sync.
 #[test]
 fn recovered_entries_are_acknowledged_before_a_sync() {
     let (mut story, durable, _) = two_of_four_promised();
@@ -65,14 +68,16 @@ fn recovered_entries_are_acknowledged_before_a_sync() {
     let started = story.started(2, 1, None, 4);
     story.ok(started);
     let ack = Observation::AckSent { node: 2, term: 1, index: 4 };
-    let message = "node 2 acknowledged index 4 in term 1, but its disk has promised its log up to index 2 only";
+    let message = "node 2 acknowledged index 4 in term 1, but its disk has promised its log up to \
+                   index 2 only";
     story.clone().breaks(ack, AcknowledgedDurable, message, &[durable, fourth]);
     // Any later sync covers the recovered entries, because they are before it.
     story.ok(Observation::DurableVote { node: 2, term: 1, vote: None });
     story.ok(ack);
 }
 
-/// The page cache returned the entries, and then the power failed. Losing them is legal, because they were never promised.
+/// The page cache returned the entries, and then the power failed. Losing them is legal, because
+/// they were never promised.
 #[test]
 fn recovered_entries_are_lost_in_a_second_crash() {
     let (mut story, _, acked) = two_of_four_promised();
@@ -82,7 +87,8 @@ fn recovered_entries_are_lost_in_a_second_crash() {
     // The next recovery found only the promised entries and synced them.
     let synced = story.ok(Observation::DurableVote { node: 2, term: 1, vote: None });
     let lost = story.started(2, 1, None, 1);
-    let message = "node 2 recovered a log up to index 1, its disk had promised it up to index 2 of term 1";
+    let message =
+        "node 2 recovered a log up to index 1, its disk had promised it up to index 2 of term 1";
     story.clone().breaks(lost, AcknowledgedDurable, message, &[acked, synced]);
     let kept = story.started(2, 1, None, 2);
     story.ok(kept);
@@ -99,7 +105,8 @@ fn a_recovered_vote_is_sent_before_a_sync() {
     let recovered = story.ok(started);
     assert!(decided < recovered);
     let sent = Observation::VoteSent { node: 2, term: 4, candidate: 3 };
-    let message = "the vote of node 2 for node 3 in term 4 left it, but its disk has promised term 0 with no vote";
+    let message = "the vote of node 2 for node 3 in term 4 left it, but its disk has promised term \
+                   0 with no vote";
     story.clone().breaks(sent, AcknowledgedDurable, message, &[recovered]);
     story.ok(Observation::Append { node: 2, index: 1, term: 4, hash: 6 });
     story.ok(Observation::DurableAppend { node: 2, index: 1, term: 4, hash: 6 });
@@ -114,7 +121,9 @@ fn a_promised_vote_is_lost() {
     for vote in [None, Some(1)] {
         let mut story = story.clone();
         let started = story.started(2, 4, vote, 0);
-        let message = format!("node 2 recovered term 4 with vote {vote:?}, and its disk had promised vote Some(3)");
+        let message = format!(
+            "node 2 recovered term 4 with vote {vote:?}, and its disk had promised vote Some(3)"
+        );
         story.breaks(started, AcknowledgedDurable, &message, &[sent - 1]);
     }
     for (term, vote) in [(4, Some(3)), (5, None), (5, Some(1))] {
@@ -124,8 +133,8 @@ fn a_promised_vote_is_lost() {
     }
 }
 
-/// The cut and the new entries were not synced yet. The disk may return any state between the old and the new log, including
-/// the new log without its end.
+/// The cut and the new entries were not synced yet. The disk may return any state between the old
+/// and the new log, including the new log without its end.
 #[test]
 fn a_crash_amid_a_conflict() {
     let mut story = Story::of(3);
@@ -178,12 +187,21 @@ fn a_cut_that_is_durable_makes_what_follows_certain() {
     let new = story.hash_at(2, 3);
     story.ok(Observation::Stopped { node: 2 });
     let lost = story.started(2, 0, None, 2);
-    let message = "node 2 recovered a log up to index 2, its disk had promised it up to index 3 of term 2";
+    let message =
+        "node 2 recovered a log up to index 2, its disk had promised it up to index 3 of term 2";
     story.clone().breaks(lost, AcknowledgedDurable, message, &[durable]);
     // The old tail reappears after the cut.
-    let resurrected = Observation::Started { node: 2, boot: 2, term: 0, vote: None, last_index: 3, last_hash: old };
+    let resurrected = Observation::Started {
+        node: 2,
+        boot: 2,
+        term: 0,
+        vote: None,
+        last_index: 3,
+        last_hash: old,
+    };
     let message = format!(
-        "node 2 recovered a log up to index 3, which has hash {old:016x} at index 3, and its disk had promised hash {new:016x}"
+        "node 2 recovered a log up to index 3, which has hash {old:016x} at index 3, and its disk \
+         had promised hash {new:016x}"
     );
     story.clone().breaks(resurrected, AcknowledgedDurable, &message, &[durable]);
     let kept = story.started(2, 0, None, 3);
@@ -193,14 +211,23 @@ fn a_cut_that_is_durable_makes_what_follows_certain() {
 #[test]
 fn a_log_that_nobody_ever_wrote() {
     let (mut story, durable, acked) = two_of_four_promised();
-    let rot = Observation::Started { node: 2, boot: 2, term: 1, vote: None, last_index: 3, last_hash: 0xbad };
-    let message = "node 2 recovered a log up to index 3, and with hash 0000000000000bad there, which no node ever had; its disk had promised index 2";
+    let rot = Observation::Started {
+        node: 2,
+        boot: 2,
+        term: 1,
+        vote: None,
+        last_index: 3,
+        last_hash: 0xbad,
+    };
+    let message = "node 2 recovered a log up to index 3, and with hash 0000000000000bad there, \
+                   which no node ever had; its disk had promised index 2";
     story.breaks(rot, AcknowledgedDurable, message, &[durable, acked]);
     story = Story::of(3);
     story.restart(2, 0, None, 0);
 }
 
-/// The cluster was running before the checker started. The checker trusts the initial state and judges everything after it.
+/// The cluster was running before the checker started. The checker trusts the initial state and
+/// judges everything after it.
 #[test]
 fn logs_from_before_the_first_observation() {
     let mut checker = RaftChecker::new(&[1, 2, 3]);
@@ -210,7 +237,14 @@ fn logs_from_before_the_first_observation() {
         checker.observe(event, 0, &observation)
     };
     for node in 1..=3 {
-        let started = Observation::Started { node, boot: 9, term: 6, vote: Some(1), last_index: 100, last_hash: 0xaa };
+        let started = Observation::Started {
+            node,
+            boot: 9,
+            term: 6,
+            vote: Some(1),
+            last_index: 100,
+            last_hash: 0xaa,
+        };
         assert_eq!(observe(started), Ok(()));
     }
     let hash = 0xbb;
@@ -224,12 +258,20 @@ fn logs_from_before_the_first_observation() {
         assert_eq!(observe(Observation::Commit { node, term: 7, index: 99 }), Ok(()));
         assert_eq!(observe(Observation::Commit { node, term: 7, index: 101 }), Ok(()));
     }
-    let stopped = Observation::Started { node: 2, boot: 10, term: 6, vote: Some(1), last_index: 100, last_hash: 0xaa };
+    let stopped = Observation::Started {
+        node: 2,
+        boot: 10,
+        term: 6,
+        vote: Some(1),
+        last_index: 100,
+        last_hash: 0xaa,
+    };
     let violation = observe(stopped).unwrap_err();
     assert_eq!(violation.property, AcknowledgedDurable, "{violation}");
 }
 
-/// Node 3 has an entry of term 1 that nobody else got. It crashes when the next leader's snapshot has just become durable.
+/// Node 3 has an entry of term 1 that nobody else got. It crashes when the next leader's snapshot
+/// has just become durable.
 #[test]
 fn promised_entries_may_give_way_to_committed_ones_only() {
     let mut story = Story::of(3);
@@ -241,10 +283,12 @@ fn promised_entries_may_give_way_to_committed_ones_only() {
     story.append_durably(1, 2);
     story.follow(2, 1, 2);
     let last_hash = story.hash_at(1, 1);
-    let started = Observation::Started { node: 3, boot: 2, term: 1, vote: Some(3), last_index: 1, last_hash };
+    let started =
+        Observation::Started { node: 3, boot: 2, term: 1, vote: Some(3), last_index: 1, last_hash };
     let promised = story.hash_at(3, 1);
     let message = format!(
-        "node 3 recovered a log up to index 1, which has hash {last_hash:016x} at index 1, and its disk had promised hash {promised:016x}"
+        "node 3 recovered a log up to index 1, which has hash {last_hash:016x} at index 1, and its \
+         disk had promised hash {promised:016x}"
     );
     story.clone().breaks(started, AcknowledgedDurable, &message, &[durable]);
     story.commit(1, 2, 1);

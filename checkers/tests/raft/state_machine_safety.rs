@@ -22,9 +22,15 @@ fn two_nodes_commit_different_entries() {
     let own = story.ok(Observation::Append { node: 4, index: 2, term: 2, hash: 0xbad });
     story.ok(Observation::Append { node: 4, index: 3, term: 2, hash: 0xbad2 });
     let message = format!(
-        "node 4 committed an entry of term 2 (hash 0000000000000bad) at index 2, where node 1 had committed one of term 1 (hash {hash:016x}) in term 1"
+        "node 4 committed an entry of term 2 (hash 0000000000000bad) at index 2, where node 1 had \
+         committed one of term 1 (hash {hash:016x}) in term 1"
     );
-    story.breaks(Observation::Commit { node: 4, term: 2, index: 3 }, StateMachineSafety, &message, &[committed, own]);
+    story.breaks(
+        Observation::Commit { node: 4, term: 2, index: 3 },
+        StateMachineSafety,
+        &message,
+        &[committed, own],
+    );
 }
 
 #[test]
@@ -51,7 +57,8 @@ fn states_that_differ_after_one_index() {
     story.breaks(
         Observation::Apply { node: 3, index: 2, digest: 0x99 },
         StateMachineSafety,
-        "nodes 1 and 3 are in different states after applying index 2: digest 0000000000000012 and 0000000000000099",
+        "nodes 1 and 3 are in different states after applying index 2: digest 0000000000000012 and \
+         0000000000000099",
         &[second - 1],
     );
 }

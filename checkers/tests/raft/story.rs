@@ -12,9 +12,10 @@ type Log = Vec<(u64, u64)>;
 
 /// A chained hash. `payload` distinguishes two entries of the same index and term.
 fn chain(before: u64, index: u64, term: u64, payload: u64) -> u64 {
-    let mixed = [index, term, payload]
-        .into_iter()
-        .fold(before ^ 0x9e37_79b9_7f4a_7c15, |hash, field| (hash ^ field).wrapping_mul(0xff51_afd7_ed55_8ccd).rotate_left(29));
+    let mixed =
+        [index, term, payload].into_iter().fold(before ^ 0x9e37_79b9_7f4a_7c15, |hash, field| {
+            (hash ^ field).wrapping_mul(0xff51_afd7_ed55_8ccd).rotate_left(29)
+        });
     mixed | 1
 }
 
@@ -35,9 +36,21 @@ impl Story {
     /// Nodes 1 to `nodes`, started with empty disks: events 1 to `nodes`.
     pub fn of(nodes: u64) -> Self {
         let ids: Vec<u64> = (1..=nodes).collect();
-        let mut story = Self { checker: RaftChecker::new(&ids), event: 0, logs: BTreeMap::new(), durable: BTreeMap::new() };
+        let mut story = Self {
+            checker: RaftChecker::new(&ids),
+            event: 0,
+            logs: BTreeMap::new(),
+            durable: BTreeMap::new(),
+        };
         for node in ids {
-            story.ok(Observation::Started { node, boot: 1, term: 0, vote: None, last_index: 0, last_hash: 0 });
+            story.ok(Observation::Started {
+                node,
+                boot: 1,
+                term: 0,
+                vote: None,
+                last_index: 0,
+                last_hash: 0,
+            });
         }
         story
     }
@@ -56,17 +69,32 @@ impl Story {
         self.event
     }
 
-    /// Observes an event that must break a property, and checks the message and the earlier events that it names.
+    /// Observes an event that must break a property, and checks the message and the earlier events
+    /// that it names.
     #[track_caller]
-    pub fn breaks(mut self, observation: Observation, property: Property, message: &str, earlier: &[u64]) {
+    pub fn breaks(
+        mut self,
+        observation: Observation,
+        property: Property,
+        message: &str,
+        earlier: &[u64],
+    ) {
         let violation = self.tell(observation).expect_err("it breaks a property");
         assert_eq!(violation.property, property, "{violation}");
         assert_eq!(violation.message, message);
         let events: Vec<u64> = violation.evidence.iter().map(|evidence| evidence.event).collect();
         assert_eq!(events, [earlier, &[self.event]].concat(), "{:#?}", violation.evidence);
         assert!(violation.evidence.iter().all(|evidence| evidence.at_ns == evidence.event * 1_000));
-        assert!(violation.evidence.iter().all(|evidence| evidence.what.contains(&format!("node {}", evidence.node))));
-        assert_eq!(violation.evidence.last().expect("the event itself").what, observation.to_string());
+        assert!(
+            violation
+                .evidence
+                .iter()
+                .all(|evidence| evidence.what.contains(&format!("node {}", evidence.node)))
+        );
+        assert_eq!(
+            violation.evidence.last().expect("the event itself").what,
+            observation.to_string()
+        );
     }
 
     /// A node makes a claim that is true.
@@ -81,7 +109,8 @@ impl Story {
     #[track_caller]
     pub fn is_false(&self, claim: Claim, property: Property, message: &str, earlier: &[u64]) {
         let event = self.event + 1;
-        let violation = self.checker.judge_claim(event, event * 1_000, &claim).expect_err("the claim is false");
+        let violation =
+            self.checker.judge_claim(event, event * 1_000, &claim).expect_err("the claim is false");
         assert_eq!((violation.property, violation.message.as_str()), (property, message));
         let events: Vec<u64> = violation.evidence.iter().map(|evidence| evidence.event).collect();
         assert_eq!(events, [earlier, &[event]].concat(), "{:#?}", violation.evidence);
@@ -131,8 +160,8 @@ impl Story {
         self.ok(Observation::Truncate { node, last_index })
     }
 
-    /// A sync makes everything durable that was appended since the last one. Cuts must be reported before, with
-    /// [`Self::sync_cut`].
+    /// A sync makes everything durable that was appended since the last one. Cuts must be reported
+    /// before, with [`Self::sync_cut`].
     #[track_caller]
     pub fn sync(&mut self, node: u64) -> u64 {
         let durable = self.durable.get(&node).copied().unwrap_or_default();
@@ -158,7 +187,8 @@ impl Story {
         event
     }
 
-    /// A node replaces its log by that of another from the first difference on, makes it durable, and acknowledges it.
+    /// A node replaces its log by that of another from the first difference on, makes it durable,
+    /// and acknowledges it.
     #[track_caller]
     pub fn follow(&mut self, node: u64, leader: u64, term: u64) {
         self.ok(Observation::Term { node, term });
@@ -214,7 +244,13 @@ impl Story {
     }
 
     /// A start with the first `last_index` entries of the node's log. It is not observed yet.
-    pub fn started(&mut self, node: u64, term: u64, vote: Option<u64>, last_index: u64) -> Observation {
+    pub fn started(
+        &mut self,
+        node: u64,
+        term: u64,
+        vote: Option<u64>,
+        last_index: u64,
+    ) -> Observation {
         let last_hash = self.hash_at(node, last_index);
         Observation::Started { node, boot: 2, term, vote, last_index, last_hash }
     }

@@ -1,4 +1,5 @@
-//! The seeds and the effort of this repository's tests. Every test that searches takes both from here.
+//! The seeds and the effort of this repository's tests. Every test that searches takes both from
+//! here.
 //!
 //! | variable | effect |
 //! | --- | --- |
@@ -23,7 +24,8 @@ const FIXED_SEED: u64 = 1;
 const LOW_SHARE: u32 = 8;
 
 static SETTINGS: LazyLock<Settings> = LazyLock::new(|| {
-    let variable = |name: &str| std::env::var_os(name).map(|value| value.to_string_lossy().into_owned());
+    let variable =
+        |name: &str| std::env::var_os(name).map(|value| value.to_string_lossy().into_owned());
     Settings::read(&variable).unwrap_or_else(|mistake| {
         // A panic would repeat the mistake in every test.
         say(&mistake);
@@ -54,18 +56,25 @@ impl Settings {
             None | Some("low") => Effort::Low,
             Some("full") => Effort::Full,
             Some("nightly") => Effort::Nightly,
-            Some(other) => return Err(format!("SQUALL_EFFORT: found {other:?}, expected low, full or nightly")),
+            Some(other) => {
+                return Err(format!(
+                    "SQUALL_EFFORT: found {other:?}, expected low, full or nightly"
+                ));
+            }
         };
 
         let number = |name: &str, least: u64, most: u64| {
             let parse = |text: String| {
                 let number = text.parse().ok().filter(|number| (least..=most).contains(number));
-                number.ok_or_else(|| format!("{name}: found {text:?}, expected a number from {least} to {most}"))
+                number.ok_or_else(|| {
+                    format!("{name}: found {text:?}, expected a number from {least} to {most}")
+                })
             };
             variable(name).map(parse).transpose()
         };
         let seed_count = number("SQUALL_SEEDS", 1, 1_000_000)?;
-        let is_in_ci = variable("CI").is_some_and(|value| !["", "0", "false"].contains(&value.as_str()));
+        let is_in_ci =
+            variable("CI").is_some_and(|value| !["", "0", "false"].contains(&value.as_str()));
         let is_drawn = seed_count.is_some() || is_in_ci;
         // The rest of the range is room for the seeds that follow the first one.
         let seed = number("SQUALL_SEED", 0, u64::MAX / 2)?.or((!is_drawn).then_some(FIXED_SEED));
@@ -91,7 +100,8 @@ pub fn cases(full: u32) -> Config {
     Config { cases: pick(full.div_ceil(LOW_SHARE), full), ..seeded() }
 }
 
-/// The settings of a property test whose cases do not depend on the effort, such as one that must find a mutant.
+/// The settings of a property test whose cases do not depend on the effort, such as one that must
+/// find a mutant.
 #[must_use]
 pub fn seeded() -> Config {
     Config { rng_seed: RngSeed::Fixed(seed()), ..Config::default() }
@@ -102,7 +112,8 @@ pub fn pick<T>(low: T, full: T) -> T {
     if is_full() { full } else { low }
 }
 
-/// Returns whether the effort is at least `full`. Only then may a test demand that its search has reached rare cases.
+/// Returns whether the effort is at least `full`. Only then may a test demand that its search has
+/// reached rare cases.
 #[must_use]
 pub fn is_full() -> bool {
     SETTINGS.effort != Effort::Low
@@ -135,7 +146,9 @@ mod tests {
     use super::*;
 
     fn read(variables: &[(&str, &str)]) -> Result<Settings, String> {
-        Settings::read(&|name| variables.iter().find(|(set, _)| *set == name).map(|(_, value)| (*value).to_owned()))
+        Settings::read(&|name| {
+            variables.iter().find(|(set, _)| *set == name).map(|(_, value)| (*value).to_owned())
+        })
     }
 
     #[test]
@@ -146,7 +159,10 @@ mod tests {
         assert_eq!(seed(&[("CI", "true")]), Ok(None));
         assert_eq!(seed(&[("CI", "false")]), Ok(Some(1)));
         assert_eq!(seed(&[("SQUALL_SEEDS", "5")]), Ok(None));
-        assert_eq!(seed(&[("CI", "true"), ("SQUALL_SEEDS", "5"), ("SQUALL_SEED", "7")]), Ok(Some(7)));
+        assert_eq!(
+            seed(&[("CI", "true"), ("SQUALL_SEEDS", "5"), ("SQUALL_SEED", "7")]),
+            Ok(Some(7))
+        );
     }
 
     #[test]
@@ -158,9 +174,17 @@ mod tests {
 
     #[test]
     fn a_wrong_value_is_named() {
-        for (name, value) in [("SQUALL_EFFORT", "high"), ("SQUALL_SEEDS", "0"), ("SQUALL_SEEDS", ""), ("SQUALL_SEED", "-1")] {
+        for (name, value) in [
+            ("SQUALL_EFFORT", "high"),
+            ("SQUALL_SEEDS", "0"),
+            ("SQUALL_SEEDS", ""),
+            ("SQUALL_SEED", "-1"),
+        ] {
             let mistake = read(&[(name, value)]).expect_err("the value is wrong");
-            assert!(mistake.starts_with(&format!("{name}: found {value:?}, expected ")), "{mistake}");
+            assert!(
+                mistake.starts_with(&format!("{name}: found {value:?}, expected ")),
+                "{mistake}"
+            );
         }
     }
 }

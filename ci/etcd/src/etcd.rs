@@ -26,7 +26,12 @@ impl Client {
         &self.0[usize::try_from(caller / CALLERS_PER_CONNECTION).unwrap_or(0) % self.0.len()]
     }
 
-    pub async fn call<A: Message + Default>(&self, caller: u64, method: &str, request: &impl Message) -> Result<A> {
+    pub async fn call<A: Message + Default>(
+        &self,
+        caller: u64,
+        method: &str,
+        request: &impl Message,
+    ) -> Result<A> {
         call(self.connection(caller), method, request).await
     }
 
@@ -57,7 +62,9 @@ impl Answers {
                 return Ok(A::decode(self.bytes.split_to(5 + length).split_off(5).freeze())?);
             }
             let Some(data) = self.stream.data().await.transpose()? else {
-                return Err(refusal(&self.stream.trailers().await?.unwrap_or_default()).unwrap_or("found no answer").into());
+                return Err(refusal(&self.stream.trailers().await?.unwrap_or_default())
+                    .unwrap_or("found no answer")
+                    .into());
             };
             self.stream.flow_control().release_capacity(data.len())?;
             self.bytes.put(data);
@@ -81,7 +88,12 @@ async fn connect(address: &str) -> Result<SendRequest<Bytes>> {
     Ok(requests)
 }
 
-async fn send(connection: &SendRequest<Bytes>, method: &str, requests: &[impl Message], is_all: bool) -> Result<Answers> {
+async fn send(
+    connection: &SendRequest<Bytes>,
+    method: &str,
+    requests: &[impl Message],
+    is_all: bool,
+) -> Result<Answers> {
     let head = http::Request::post(format!("http://etcd/etcdserverpb.{method}"));
     let head = head.header("content-type", "application/grpc").header("te", "trailers").body(())?;
     let mut body = Vec::new();
@@ -99,7 +111,11 @@ async fn send(connection: &SendRequest<Bytes>, method: &str, requests: &[impl Me
     Ok(Answers { stream: response.into_body(), bytes: BytesMut::new(), _open: sending })
 }
 
-async fn call<A: Message + Default>(connection: &SendRequest<Bytes>, method: &str, request: &impl Message) -> Result<A> {
+async fn call<A: Message + Default>(
+    connection: &SendRequest<Bytes>,
+    method: &str,
+    request: &impl Message,
+) -> Result<A> {
     let mut answers = send(connection, method, std::slice::from_ref(request), true).await?;
     let answer = answers.next().await?;
     // A stream that is dropped before its end is reset, which would cost etcd time.
@@ -116,14 +132,24 @@ pub async fn start(place: &Path, members: usize) -> Result<(Processes, Client)> 
     std::fs::create_dir_all(place)?;
     let (addresses, mut processes) = (free_addresses(2 * members)?, Processes(Vec::new()));
     let (of_clients, of_peers) = addresses.split_at(members);
-    let members = Vec::from_iter(of_peers.iter().enumerate().map(|(at, peer)| format!("n{at}=http://{peer}"))).join(",");
+    let members = Vec::from_iter(
+        of_peers.iter().enumerate().map(|(at, peer)| format!("n{at}=http://{peer}")),
+    )
+    .join(",");
     for (at, (client, peer)) in of_clients.iter().zip(of_peers).enumerate() {
-        let (client, peer, mut command) = (format!("http://{client}"), format!("http://{peer}"), Command::new("etcd"));
-        command.args(["--name", &format!("n{at}"), "--initial-cluster", &members, "--data-dir"]).arg(place.join(at.to_string()));
+        let (client, peer, mut command) =
+            (format!("http://{client}"), format!("http://{peer}"), Command::new("etcd"));
+        command
+            .args(["--name", &format!("n{at}"), "--initial-cluster", &members, "--data-dir"])
+            .arg(place.join(at.to_string()));
         command.args(["--listen-client-urls", &client, "--advertise-client-urls", &client]);
         command.args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer]);
         let started = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn();
-        processes.0.push(started.map_err(|error| format!("etcd: {error}; Debian has it in the package etcd-server"))?);
+        processes.0.push(
+            started.map_err(|error| {
+                format!("etcd: {error}; Debian has it in the package etcd-server")
+            })?,
+        );
     }
     for address in of_clients.iter().cycle().take(300) {
         tokio::time::sleep(Duration::from_millis(100)).await;

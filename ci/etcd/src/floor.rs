@@ -15,7 +15,10 @@ const TRIES: u64 = 1_000;
 pub fn print(place: &Path) -> Result<()> {
     let (sync_us, trip_us) = (sync_us(place)?, round_trip_us()?);
     let limit = 1_000_000 / (sync_us + 2 * trip_us).max(1);
-    println!("a sync takes {sync_us} µs and a round trip {trip_us} µs, so one writer makes at most {limit} writes per second\n");
+    println!(
+        "a sync takes {sync_us} µs and a round trip {trip_us} µs, so one writer makes at most \
+         {limit} writes per second\n"
+    );
     Ok(())
 }
 
@@ -29,9 +32,12 @@ fn sync_us(place: &Path) -> Result<u128> {
 
 fn round_trip_us() -> Result<u128> {
     let listener = TcpListener::bind("127.0.0.1:0")?;
-    let (mut near, (far, _), mut bytes) = (TcpStream::connect(listener.local_addr()?)?, listener.accept()?, SECTOR);
+    let (mut near, (far, _), mut bytes) =
+        (TcpStream::connect(listener.local_addr()?)?, listener.accept()?, SECTOR);
     near.set_nodelay(true).and(far.set_nodelay(true))?;
-    std::thread::spawn(move || while (&far).read_exact(&mut bytes).and_then(|()| (&far).write_all(&bytes)).is_ok() {});
+    std::thread::spawn(move || {
+        while (&far).read_exact(&mut bytes).and_then(|()| (&far).write_all(&bytes)).is_ok() {}
+    });
     median_us(|_| near.write_all(&SECTOR).and_then(|()| near.read_exact(&mut bytes)))
 }
 

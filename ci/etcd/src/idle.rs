@@ -1,4 +1,5 @@
-//! Measures the cost of a write beside watchers of other keys: one member in a process of its own, with the default settings.
+//! Measures the cost of a write beside watchers of other keys: one member in a process of its own,
+//! with the default settings.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -21,8 +22,13 @@ pub async fn measure(place: &Path) -> Result<()> {
     let (member, client) = size::start("objects", place, &address).await?;
     let (store, watching) = (Store::over(client), Store::connect(&address).await?);
     let processes = [member.0[0].id().to_string(), "self".to_owned()];
-    println!("| writers | pause | process | CPU time of a put | beside the watchers | of that |\n|{}", " --- |".repeat(6));
-    for (writers, pause) in [(16, 0), (1, 0), (1, 5), (1, 30)].map(|(writers, ms)| (writers, Duration::from_millis(ms))) {
+    println!(
+        "| writers | pause | process | CPU time of a put | beside the watchers | of that |\n|{}",
+        " --- |".repeat(6)
+    );
+    for (writers, pause) in
+        [(16, 0), (1, 0), (1, 5), (1, 30)].map(|(writers, ms)| (writers, Duration::from_millis(ms)))
+    {
         let (mut alone, mut watched) = (Vec::new(), Vec::new());
         for _ in 0..ROUNDS {
             alone.push(costs_ns(&store, &processes, writers, pause).await?);
@@ -32,8 +38,12 @@ pub async fn measure(place: &Path) -> Result<()> {
             watchers.shutdown().await;
         }
         for (at, process) in ["member", "client"].iter().enumerate() {
-            let [alone, watched] = [&alone, &watched].map(|turns| median(turns.iter().map(|costs| costs[at]).collect()));
-            println!("| {writers} | {pause:?} | {process} | {alone} ns | {watched} ns | {} % |", watched * 100 / alone);
+            let [alone, watched] = [&alone, &watched]
+                .map(|turns| median(turns.iter().map(|costs| costs[at]).collect()));
+            println!(
+                "| {writers} | {pause:?} | {process} | {alone} ns | {watched} ns | {} % |",
+                watched * 100 / alone
+            );
         }
     }
     Ok(())
@@ -42,15 +52,28 @@ pub async fn measure(place: &Path) -> Result<()> {
 /// Half of the watchers have a key, and the others a prefix. The written keys are between theirs.
 async fn watch(store: &Store) -> Result<JoinSet<()>> {
     let from = store.usage().await?.revision.next();
-    let keys = (0..WATCHERS / 2).flat_map(|number| [format!("{number}/key").into(), Keys::prefix(format!("{number}/prefix/"))]);
-    let watchers = keys.map(|keys| store.watch(keys, from)).map(|mut watch| async move { drop(watch.next().await) }).collect();
+    let keys = (0..WATCHERS / 2).flat_map(|number| {
+        [format!("{number}/key").into(), Keys::prefix(format!("{number}/prefix/"))]
+    });
+    let watchers = keys
+        .map(|keys| store.watch(keys, from))
+        .map(|mut watch| async move { drop(watch.next().await) })
+        .collect();
     tokio::time::sleep(SETTLING).await;
     Ok(watchers)
 }
 
 /// The CPU time of each process for one put.
-async fn costs_ns(store: &Store, processes: &[String], writers: u128, pause: Duration) -> Result<Vec<u128>> {
-    let (began, before) = (Instant::now(), processes.iter().map(|process| threads_ns(process, "")).collect::<Result<Vec<_>>>()?);
+async fn costs_ns(
+    store: &Store,
+    processes: &[String],
+    writers: u128,
+    pause: Duration,
+) -> Result<Vec<u128>> {
+    let (began, before) = (
+        Instant::now(),
+        processes.iter().map(|process| threads_ns(process, "")).collect::<Result<Vec<_>>>()?,
+    );
     let write = |(writer, store): (u128, Store)| async move {
         let mut puts = 0;
         while began.elapsed() < SPAN {
@@ -64,5 +87,9 @@ async fn costs_ns(store: &Store, processes: &[String], writers: u128, pause: Dur
     };
     let writers = JoinSet::from_iter((0..writers).zip(std::iter::repeat(store.clone())).map(write));
     let puts = writers.join_all().await.into_iter().sum::<Result<u128>>()?;
-    processes.iter().zip(before).map(|(process, before)| Ok(threads_ns(process, "")?.saturating_sub(before) / puts)).collect()
+    processes
+        .iter()
+        .zip(before)
+        .map(|(process, before)| Ok(threads_ns(process, "")?.saturating_sub(before) / puts))
+        .collect()
 }

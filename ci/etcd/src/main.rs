@@ -1,5 +1,5 @@
-//! Holds the handle and the object store against etcd, the handle against openraft, and the commit log against a plain file.
-//! `ci/benchmarks.md` has the methods and the figures.
+//! Holds the handle and the object store against etcd, the handle against openraft, and the commit
+//! log against a plain file. `ci/benchmarks.md` has the methods and the figures.
 
 #![expect(clippy::disallowed_types, clippy::disallowed_methods, reason = "it measures real time")]
 
@@ -38,7 +38,9 @@ impl Drop for Processes {
 
 /// Addresses on loopback that were free a moment ago.
 fn free_addresses(count: usize) -> Result<Vec<String>> {
-    let listeners = (0..count).map(|_| std::net::TcpListener::bind("127.0.0.1:0")).collect::<std::io::Result<Vec<_>>>()?;
+    let listeners = (0..count)
+        .map(|_| std::net::TcpListener::bind("127.0.0.1:0"))
+        .collect::<std::io::Result<Vec<_>>>()?;
     listeners.iter().map(|listener| Ok(listener.local_addr()?.to_string())).collect()
 }
 
@@ -50,12 +52,15 @@ async fn main() -> Result<()> {
     let arguments = Vec::from_iter(arguments.iter().map(String::as_str));
     match arguments[..] {
         ["map", folder, address, list] => {
-            return squall::serve(Raft::<squall::Map>::builder(folder), folder, address, list).await;
+            return squall::serve(Raft::<squall::Map>::builder(folder), folder, address, list)
+                .await;
         }
         ["objects", folder, address, list] => {
             return squall::serve(Raft::<Objects>::builder(folder), folder, address, list).await;
         }
-        ["commit-log", folder, address, list] => return squall::serve(CommitLog::builder(folder)?, folder, address, list).await,
+        ["commit-log", folder, address, list] => {
+            return squall::serve(CommitLog::builder(folder)?, folder, address, list).await;
+        }
         _ => drop(std::fs::remove_dir_all(&place)),
     }
     let measured = match arguments[..] {
@@ -71,8 +76,12 @@ async fn main() -> Result<()> {
         ["log-space"] => log::space(&place).await,
         ["log-size"] => log::by_size(&place).await,
         _ => {
-            let names = "`steady`, `snapshot`, `store`, `store-idle`, `store-size`, `log`, `log-size` or `log-space`";
-            return Err(format!("expected no argument, {names}; or `in-memory`, with the feature `openraft`").into());
+            let names = "`steady`, `snapshot`, `store`, `store-idle`, `store-size`, `log`, \
+                         `log-size` or `log-space`";
+            return Err(format!(
+                "expected no argument, {names}; or `in-memory`, with the feature `openraft`"
+            )
+            .into());
         }
     };
     std::fs::remove_dir_all(&place)?;

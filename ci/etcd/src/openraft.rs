@@ -1,4 +1,5 @@
-//! Three members of openraft in this process, with its defaults. Their logs are in memory, and they call each other directly.
+//! Three members of openraft in this process, with its defaults. Their logs are in memory, and they
+//! call each other directly.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io::Cursor;
@@ -8,12 +9,14 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use openraft::error::{Infallible, InstallSnapshotError, RPCError, RaftError, RemoteError};
 use openraft::network::RPCOption;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, InstallSnapshotResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, InstallSnapshotResponse,
+    VoteRequest, VoteResponse,
 };
 use openraft::storage::{LogFlushed, RaftLogStorage, RaftStateMachine};
 use openraft::{
-    Config, EmptyNode, Entry, EntryPayload, LogId, LogState, RaftLogReader, RaftNetwork, RaftNetworkFactory, RaftSnapshotBuilder,
-    Snapshot, SnapshotMeta, StorageError, StoredMembership, Vote,
+    Config, EmptyNode, Entry, EntryPayload, LogId, LogState, RaftLogReader, RaftNetwork,
+    RaftNetworkFactory, RaftSnapshotBuilder, Snapshot, SnapshotMeta, StorageError,
+    StoredMembership, Vote,
 };
 
 openraft::declare_raft_types!(pub Types: D = (u64, String), R = (), Node = EmptyNode);
@@ -57,8 +60,16 @@ impl RaftNetworkFactory<Types> for Link {
 }
 
 impl RaftNetwork<Types> for Link {
-    async fn append_entries(&mut self, request: AppendEntriesRequest<Types>, _: RPCOption) -> Answer<AppendEntriesResponse<u64>> {
-        Ok(self.receiver().append_entries(request).await.map_err(|error| RemoteError::new(self.to, error))?)
+    async fn append_entries(
+        &mut self,
+        request: AppendEntriesRequest<Types>,
+        _: RPCOption,
+    ) -> Answer<AppendEntriesResponse<u64>> {
+        Ok(self
+            .receiver()
+            .append_entries(request)
+            .await
+            .map_err(|error| RemoteError::new(self.to, error))?)
     }
 
     async fn vote(&mut self, request: VoteRequest<u64>, _: RPCOption) -> Answer<VoteResponse<u64>> {
@@ -70,7 +81,11 @@ impl RaftNetwork<Types> for Link {
         request: InstallSnapshotRequest<Types>,
         _: RPCOption,
     ) -> Answer<InstallSnapshotResponse<u64>, InstallSnapshotError> {
-        Ok(self.receiver().install_snapshot(request).await.map_err(|error| RemoteError::new(self.to, error))?)
+        Ok(self
+            .receiver()
+            .install_snapshot(request)
+            .await
+            .map_err(|error| RemoteError::new(self.to, error))?)
     }
 }
 
@@ -99,10 +114,18 @@ impl Log {
 }
 
 impl RaftLogReader<Types> for Shared<Log> {
-    async fn try_get_log_entries<R: RangeBounds<u64> + Send>(&mut self, range: R) -> Stored<Vec<Entry<Types>>> {
+    async fn try_get_log_entries<R: RangeBounds<u64> + Send>(
+        &mut self,
+        range: R,
+    ) -> Stored<Vec<Entry<Types>>> {
         let log = self.lock();
-        let from = if let std::ops::Bound::Included(from) = range.start_bound() { log.before(*from) } else { 0 };
-        let entries = log.entries.range(from..).skip_while(|entry| !range.contains(&entry.log_id.index));
+        let from = if let std::ops::Bound::Included(from) = range.start_bound() {
+            log.before(*from)
+        } else {
+            0
+        };
+        let entries =
+            log.entries.range(from..).skip_while(|entry| !range.contains(&entry.log_id.index));
         Ok(entries.take_while(|entry| range.contains(&entry.log_id.index)).cloned().collect())
     }
 }
@@ -112,7 +135,10 @@ impl RaftLogStorage<Types> for Shared<Log> {
 
     async fn get_log_state(&mut self) -> Stored<LogState<Types>> {
         let Log { purged, entries, .. } = &*self.lock();
-        Ok(LogState { last_purged_log_id: *purged, last_log_id: entries.back().map(|entry| entry.log_id).or(*purged) })
+        Ok(LogState {
+            last_purged_log_id: *purged,
+            last_log_id: entries.back().map(|entry| entry.log_id).or(*purged),
+        })
     }
 
     async fn get_log_reader(&mut self) -> Self {
@@ -128,7 +154,11 @@ impl RaftLogStorage<Types> for Shared<Log> {
         Ok(self.lock().vote)
     }
 
-    async fn append<I: IntoIterator<Item = Entry<Types>> + Send>(&mut self, entries: I, flushed: LogFlushed<Types>) -> Stored {
+    async fn append<I: IntoIterator<Item = Entry<Types>> + Send>(
+        &mut self,
+        entries: I,
+        flushed: LogFlushed<Types>,
+    ) -> Stored {
         self.lock().entries.extend(entries);
         flushed.log_io_completed(Ok(()));
         Ok(())
@@ -157,7 +187,9 @@ struct Machine {
 
 impl Machine {
     fn snapshot(&self) -> Option<Snapshot<Types>> {
-        self.snapshot.clone().map(|(meta, bytes)| Snapshot { meta, snapshot: Cursor::new(bytes).into() })
+        self.snapshot
+            .clone()
+            .map(|(meta, bytes)| Snapshot { meta, snapshot: Cursor::new(bytes).into() })
     }
 }
 
@@ -165,8 +197,13 @@ impl RaftSnapshotBuilder<Types> for Shared<Machine> {
     async fn build_snapshot(&mut self) -> Stored<Snapshot<Types>> {
         let (machine, mut bytes) = (&mut *self.lock(), Vec::new());
         ciborium::into_writer(&machine.map, &mut bytes).expect("a plain map");
-        machine.snapshot =
-            Some((Meta { snapshot_id: format!("{:?}", machine.applied.last_log_id), ..machine.applied.clone() }, bytes));
+        machine.snapshot = Some((
+            Meta {
+                snapshot_id: format!("{:?}", machine.applied.last_log_id),
+                ..machine.applied.clone()
+            },
+            bytes,
+        ));
         Ok(machine.snapshot().expect("it was just taken"))
     }
 }
@@ -174,18 +211,25 @@ impl RaftSnapshotBuilder<Types> for Shared<Machine> {
 impl RaftStateMachine<Types> for Shared<Machine> {
     type SnapshotBuilder = Self;
 
-    async fn applied_state(&mut self) -> Stored<(Option<LogId<u64>>, StoredMembership<u64, EmptyNode>)> {
+    async fn applied_state(
+        &mut self,
+    ) -> Stored<(Option<LogId<u64>>, StoredMembership<u64, EmptyNode>)> {
         let applied = self.lock().applied.clone();
         Ok((applied.last_log_id, applied.last_membership))
     }
 
-    async fn apply<I: IntoIterator<Item = Entry<Types>> + Send>(&mut self, entries: I) -> Stored<Vec<()>> {
+    async fn apply<I: IntoIterator<Item = Entry<Types>> + Send>(
+        &mut self,
+        entries: I,
+    ) -> Stored<Vec<()>> {
         let Machine { map, applied, .. } = &mut *self.lock();
         let apply = |Entry { log_id, payload }| {
             applied.last_log_id = Some(log_id);
             match payload {
                 EntryPayload::<Types>::Normal((key, value)) => drop(map.insert(key, value)),
-                EntryPayload::Membership(members) => applied.last_membership = StoredMembership::new(Some(log_id), members),
+                EntryPayload::Membership(members) => {
+                    applied.last_membership = StoredMembership::new(Some(log_id), members)
+                }
                 EntryPayload::Blank => {}
             }
         };
@@ -203,7 +247,8 @@ impl RaftStateMachine<Types> for Shared<Machine> {
     async fn install_snapshot(&mut self, meta: &Meta, bytes: Box<Cursor<Vec<u8>>>) -> Stored {
         let bytes = bytes.into_inner();
         let map = ciborium::from_reader(&bytes[..]).expect("the bytes of a map");
-        *self.lock() = Machine { map, applied: meta.clone(), snapshot: Some((meta.clone(), bytes)) };
+        *self.lock() =
+            Machine { map, applied: meta.clone(), snapshot: Some((meta.clone(), bytes)) };
         Ok(())
     }
 

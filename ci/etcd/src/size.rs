@@ -1,4 +1,5 @@
-//! Measures how the object store grows with its keys: one member in a process of its own, with the default settings.
+//! Measures how the object store grows with its keys: one member in a process of its own, with the
+//! default settings.
 
 use std::path::Path;
 use std::process::{Child, Command};
@@ -21,17 +22,27 @@ const PUTS: u64 = 2_048_000;
 const GETS: u64 = 256_000;
 
 pub async fn measure(place: &Path) -> Result<()> {
-    println!("| keys | puts per second | gets per second | start | memory after it |\n| --- | --- | --- | --- | --- |");
+    println!(
+        "| keys | puts per second | gets per second | start | memory after it |\n\
+         | --- | --- | --- | --- | --- |"
+    );
     for keys in [10_000, 100_000, 1_000_000] {
         let (folder, address) = (place.join(keys.to_string()), free_addresses(1)?.swap_remove(0));
         let (member, client) = start("objects", &folder, &address).await?;
         let store = Store::over(client);
         for first in (0..keys).step_by(KEYS_PER_TXN.try_into()?) {
             store
-                .txn((first..first + KEYS_PER_TXN).map(|number| Op::put(key(number), VALUE)).fold(Txn::new(), Txn::then))
+                .txn(
+                    (first..first + KEYS_PER_TXN)
+                        .map(|number| Op::put(key(number), VALUE))
+                        .fold(Txn::new(), Txn::then),
+                )
                 .await?;
         }
-        let (puts, gets) = (per_second(&store, keys, PUTS, true).await?, per_second(&store, keys, GETS, false).await?);
+        let (puts, gets) = (
+            per_second(&store, keys, PUTS, true).await?,
+            per_second(&store, keys, GETS, false).await?,
+        );
         store.cluster().snapshot(address.as_str()).await?;
         drop((member, store));
 
@@ -39,7 +50,11 @@ pub async fn measure(place: &Path) -> Result<()> {
         let (member, client) = start("objects", &folder, &address).await?;
         let store = Store::over(client);
         assert_eq!(store.usage().await?.keys, keys);
-        println!("| {keys} | {puts} | {gets} | {} ms | {} MiB |", began.elapsed().as_millis(), memory_mib(&member)?);
+        println!(
+            "| {keys} | {puts} | {gets} | {} ms | {} MiB |",
+            began.elapsed().as_millis(),
+            memory_mib(&member)?
+        );
     }
     Ok(())
 }
@@ -54,15 +69,26 @@ pub fn memory_mib(member: &Processes) -> Result<u64> {
 
 pub fn mib_of(process: &Child, field: &str) -> Result<u64> {
     let status = std::fs::read_to_string(format!("/proc/{}/status", process.id()))?;
-    let kib = status.split_once(field).and_then(|(_, rest)| rest.split_whitespace().next()).unwrap_or_default();
+    let kib = status
+        .split_once(field)
+        .and_then(|(_, rest)| rest.split_whitespace().next())
+        .unwrap_or_default();
     Ok(kib.parse::<u64>()? >> 10)
 }
 
 pub async fn start(machine: &str, folder: &Path, address: &str) -> Result<(Processes, Client)> {
-    let member = Processes(vec![Command::new(std::env::current_exe()?).arg(machine).arg(folder).args([address, ""]).spawn()?]);
+    let member = Processes(vec![
+        Command::new(std::env::current_exe()?)
+            .arg(machine)
+            .arg(folder)
+            .args([address, ""])
+            .spawn()?,
+    ]);
     for _ in 0..6_000 {
         tokio::time::sleep(Duration::from_millis(10)).await;
-        if let Ok(client) = Client::connect(Standard::new(Native::without_disk(), Tcp::default()), address).await {
+        if let Ok(client) =
+            Client::connect(Standard::new(Native::without_disk(), Tcp::default()), address).await
+        {
             return Ok((member, client.within(Duration::from_secs(60))));
         }
     }
@@ -77,11 +103,19 @@ async fn per_second(store: &Store, keys: u64, calls: u64, are_puts: bool) -> Res
             for call in (caller..calls).step_by(CALLERS.try_into()?) {
                 // A large prime spreads the calls over the keys.
                 let key = key(call * 2_654_435_761 % keys);
-                if are_puts { store.put(key, VALUE).await.map(drop)? } else { store.get(key).await.map(drop)? }
+                if are_puts {
+                    store.put(key, VALUE).await.map(drop)?
+                } else {
+                    store.get(key).await.map(drop)?
+                }
             }
             Result::Ok(())
         }
     };
-    JoinSet::from_iter((0..CALLERS).map(call)).join_all().await.into_iter().collect::<Result<()>>()?;
+    JoinSet::from_iter((0..CALLERS).map(call))
+        .join_all()
+        .await
+        .into_iter()
+        .collect::<Result<()>>()?;
     Ok(u128::from(calls) * 1_000_000 / began.elapsed().as_micros())
 }

@@ -1,4 +1,5 @@
-//! Measures the check of a large snapshot: three members with the default settings, whose state has no pieces.
+//! Measures the check of a large snapshot: three members with the default settings, whose state has
+//! no pieces.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -26,14 +27,24 @@ pub async fn measure(place: &Path) -> Result<()> {
             Result::Ok(())
         }
     };
-    JoinSet::from_iter((0..CALLERS).map(fill)).join_all().await.into_iter().collect::<Result<()>>()?;
-    let most = |field| members.0.iter().try_fold(0, |most, member| Result::Ok(mib_of(member, field)?.max(most)));
+    JoinSet::from_iter((0..CALLERS).map(fill))
+        .join_all()
+        .await
+        .into_iter()
+        .collect::<Result<()>>()?;
+    let most = |field| {
+        members.0.iter().try_fold(0, |most, member| Result::Ok(mib_of(member, field)?.max(most)))
+    };
     let leader = async || client.status(client.verify_leader().await?).await;
-    println!("| snapshot at the leader | elections | memory before | peak so far |\n| --- | --- | --- | --- |");
+    println!(
+        "| snapshot at the leader | elections | memory before | peak so far |\n\
+         | --- | --- | --- | --- |"
+    );
     for _ in 0..5 {
         let (before, memory, began) = (leader().await?, most("VmRSS:")?, Instant::now());
         client.snapshot(before.id).await?;
-        let (took_ms, elections) = (began.elapsed().as_millis(), leader().await?.term.0 - before.term.0);
+        let (took_ms, elections) =
+            (began.elapsed().as_millis(), leader().await?.term.0 - before.term.0);
         println!("| {took_ms} ms | {elections} | {memory} MiB | {} MiB |", most("VmHWM:")?);
     }
     Ok(())

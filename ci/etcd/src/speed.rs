@@ -53,15 +53,20 @@ impl Client {
     pub async fn put(&self, caller: u64, key: u64) -> Result<()> {
         match self {
             Self::Etcd(client) => {
-                let put = Put { key: key.to_string().into(), value: VALUE.into(), ..Put::default() };
+                let put =
+                    Put { key: key.to_string().into(), value: VALUE.into(), ..Put::default() };
                 client.call(caller, "KV/Put", &put).await.map(|Done { .. }| ())
             }
-            Self::Map(client) => Ok(client.apply::<squall::Map>((key, VALUE.to_owned())).await.map(drop)?),
+            Self::Map(client) => {
+                Ok(client.apply::<squall::Map>((key, VALUE.to_owned())).await.map(drop)?)
+            }
             Self::Store(store, _) => Ok(store.put(key.to_string(), VALUE).await.map(drop)?),
             #[cfg(feature = "openraft")]
             Self::Handle(raft) => Ok(raft.apply((key, VALUE.to_owned())).await.map(drop)?),
             #[cfg(feature = "openraft")]
-            Self::Openraft(raft) => Ok(raft.client_write((key, VALUE.to_owned())).await.map(drop)?),
+            Self::Openraft(raft) => {
+                Ok(raft.client_write((key, VALUE.to_owned())).await.map(drop)?)
+            }
         }
     }
 
@@ -74,7 +79,11 @@ impl Client {
             Self::Store(store, _) => store.range(key.to_string()).await?.items.len(),
             _ => 0,
         };
-        if found == 1 { Ok(()) } else { Err(format!("found {found} items of the key {key}, expected one").into()) }
+        if found == 1 {
+            Ok(())
+        } else {
+            Err(format!("found {found} items of the key {key}, expected one").into())
+        }
     }
 
     /// Begins the watchers of key 0, which add their events to a count.
@@ -83,10 +92,14 @@ impl Client {
         for client in 0..WATCHING_CLIENTS {
             if let Self::Etcd(etcd) = self {
                 let create = WatchCreate { key: "0".into(), ..WatchCreate::default() };
-                let (mut answers, events) = (etcd.watch(client * 64, &create, each.try_into()?).await?, Arc::clone(events));
+                let (mut answers, events) =
+                    (etcd.watch(client * 64, &create, each.try_into()?).await?, Arc::clone(events));
                 watchers.spawn(async move {
                     loop {
-                        events.fetch_add(answers.next::<WatchResponse>().await?.events.len() as u64, Ordering::Relaxed);
+                        events.fetch_add(
+                            answers.next::<WatchResponse>().await?.events.len() as u64,
+                            Ordering::Relaxed,
+                        );
                     }
                 });
             } else if let Self::Store(_, address) = self {
@@ -96,7 +109,10 @@ impl Client {
                     let (mut watch, events) = (store.watch("0", from), Arc::clone(events));
                     watchers.spawn(async move {
                         loop {
-                            events.fetch_add(watch.next().await?.events.len() as u64, Ordering::Relaxed);
+                            events.fetch_add(
+                                watch.next().await?.events.len() as u64,
+                                Ordering::Relaxed,
+                            );
                         }
                     });
                 }
@@ -106,18 +122,24 @@ impl Client {
     }
 }
 
-/// Returns the calls or events per second, the 99th percentile of the calls' latency in microseconds, and the CPU time of a call in
-/// each layer.
-async fn measure(System(_, members, client): &System, work: Work, callers: u64) -> Result<Vec<u128>> {
+/// Returns the calls or events per second, the 99th percentile of the calls' latency in
+/// microseconds, and the CPU time of a call in each layer.
+async fn measure(
+    System(_, members, client): &System,
+    work: Work,
+    callers: u64,
+) -> Result<Vec<u128>> {
     let events = Arc::default();
-    let watchers = if matches!(work, Work::Events) { Some(client.watch(&events).await?) } else { None };
+    let watchers =
+        if matches!(work, Work::Events) { Some(client.watch(&events).await?) } else { None };
     let (before_ns, began) = (layers_ns(members)?, Instant::now());
     let call = |caller: u64| {
         let client = client.clone();
         tokio::spawn(async move {
             let mut latencies = Vec::new();
             while began.elapsed() < SPAN {
-                let (sent, key) = (Instant::now(), (caller + latencies.len() as u64 * callers) % KEYS);
+                let (sent, key) =
+                    (Instant::now(), (caller + latencies.len() as u64 * callers) % KEYS);
                 match work {
                     Work::Puts => client.put(caller, key).await?,
                     Work::Ranges => client.range(caller, key).await?,
@@ -142,7 +164,10 @@ async fn measure(System(_, members, client): &System, work: Work, callers: u64) 
         }
     }
     let per_second = u128::from(count) * 1_000_000 / began.elapsed().as_micros();
-    let costs_ns = layers_ns(members)?.into_iter().zip(before_ns).map(|(now, before)| now.saturating_sub(before));
+    let costs_ns = layers_ns(members)?
+        .into_iter()
+        .zip(before_ns)
+        .map(|(now, before)| now.saturating_sub(before));
     latencies.sort_unstable();
     let costs_ns = costs_ns.map(|ns| ns / latencies.len() as u128);
     Ok([per_second, latencies[latencies.len() * 99 / 100]].into_iter().chain(costs_ns).collect())
@@ -156,7 +181,10 @@ pub fn median(mut turns: Vec<u128>) -> u128 {
 /// Prints a table. The first system is the peer.
 async fn compare(systems: &[System], rows: &[(Work, u64)]) -> Result<()> {
     let layers = LAYERS.join(" | ");
-    println!("| work | callers | system | per second | of the peer's | 99th percentile | CPU time: {layers} |");
+    println!(
+        "| work | callers | system | per second | of the peer's | 99th percentile | CPU time: \
+         {layers} |"
+    );
     println!("|{}", " --- |".repeat(6 + LAYERS.len()));
     for &(work, callers) in rows {
         let mut turns = vec![Vec::new(); systems.len()];
@@ -165,12 +193,22 @@ async fn compare(systems: &[System], rows: &[(Work, u64)]) -> Result<()> {
                 turns.push(measure(system, work, callers).await?);
             }
         }
-        let figure = |system: usize, at: usize| median(turns[system].iter().map(|figures| figures[at]).collect());
+        let figure = |system: usize, at: usize| {
+            median(turns[system].iter().map(|figures| figures[at]).collect())
+        };
         for (at, System(name, ..)) in systems.iter().enumerate() {
             let (rate, latency_us) = (figure(at, 0), figure(at, 1));
-            let cost = |layer| Some(figure(at, 2 + layer)).filter(|ns| *ns > 0).map(|ns| format!("{ns} ns")).unwrap_or_default();
+            let cost = |layer| {
+                Some(figure(at, 2 + layer))
+                    .filter(|ns| *ns > 0)
+                    .map(|ns| format!("{ns} ns"))
+                    .unwrap_or_default()
+            };
             let costs = Vec::from_iter((0..LAYERS.len()).map(cost)).join(" | ");
-            println!("| {work:?} | {callers} | {name} | {rate} | {} % | {latency_us} µs | {costs} |", rate * 100 / figure(0, 0));
+            println!(
+                "| {work:?} | {callers} | {name} | {rate} | {} % | {latency_us} µs | {costs} |",
+                rate * 100 / figure(0, 0)
+            );
         }
     }
     Ok(())
@@ -194,16 +232,27 @@ pub async fn of_the_handle(place: &Path) -> Result<()> {
 pub async fn of_the_store(place: &Path) -> Result<()> {
     let (members, client) = squall::start(&place.join("store"), "objects", false).await?;
     let address = client.members().await?.swap_remove(0).address.unwrap_or_default();
-    let systems = [etcd(place).await?, System("Squall", members, Client::Store(Store::over(client), address))];
-    compare(&systems, &[(Work::Puts, 256), (Work::Ranges, 256), (Work::Events, 1), (Work::Events, 16)]).await
+    let systems = [
+        etcd(place).await?,
+        System("Squall", members, Client::Store(Store::over(client), address)),
+    ];
+    compare(
+        &systems,
+        &[(Work::Puts, 256), (Work::Ranges, 256), (Work::Events, 1), (Work::Events, 16)],
+    )
+    .await
 }
 
 /// All members run in this process, so their CPU time counts as the client's.
 #[cfg(feature = "openraft")]
 pub async fn in_memory() -> Result<()> {
-    let (theirs, (_network, ours)) = (crate::openraft::start().await?, squall_raft::Raft::cluster_in_memory(3).await?);
+    let (theirs, (_network, ours)) =
+        (crate::openraft::start().await?, squall_raft::Raft::cluster_in_memory(3).await?);
     let leader = ours.iter().find(|member| member.status().is_leader()).ok_or("found no leader")?;
-    let systems = [("openraft", Client::Openraft(theirs[0].clone())), ("Squall", Client::Handle(leader.clone()))];
+    let systems = [
+        ("openraft", Client::Openraft(theirs[0].clone())),
+        ("Squall", Client::Handle(leader.clone())),
+    ];
     let systems = systems.map(|(name, client)| System(name, Processes(Vec::new()), client));
     compare(&systems, &[1, 256, 4_096].map(|writers| (Work::Puts, writers))).await
 }

@@ -1,4 +1,5 @@
-//! Three members with a handle and its defaults, each in a process of its own, and a client outside of them.
+//! Three members with a handle and its defaults, each in a process of its own, and a client outside
+//! of them.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -30,11 +31,22 @@ impl Machine for Map {
 
 /// The certificate that all sides share, if the cluster has TLS.
 fn tls(place: &Path) -> Result<Option<Tls>> {
-    let read = || Tls::from_files(place.join("authority.pem"), place.join("member.pem"), place.join("member.key"));
+    let read = || {
+        Tls::from_files(
+            place.join("authority.pem"),
+            place.join("member.pem"),
+            place.join("member.key"),
+        )
+    };
     Ok(place.join("authority.pem").exists().then(read).transpose()?)
 }
 
-pub async fn serve<M: Replicated>(builder: Builder<M>, folder: &str, address: &str, list: &str) -> Result<()> {
+pub async fn serve<M: Replicated>(
+    builder: Builder<M>,
+    folder: &str,
+    address: &str,
+    list: &str,
+) -> Result<()> {
     let mut builder = builder.listen(address).join(list);
     if let Some(tls) = tls(&Path::new(folder).with_file_name(""))? {
         builder = builder.tls(tls);
@@ -58,15 +70,30 @@ pub async fn start(place: &Path, machine: &str, has_tls: bool) -> Result<(Proces
     let (addresses, mut processes) = (free_addresses(3)?, Processes(Vec::new()));
     for (at, address) in addresses.iter().enumerate() {
         let mut command = Command::new(std::env::current_exe()?);
-        processes.0.push(command.arg(machine).arg(place.join(at.to_string())).args([address, &addresses.join(",")]).spawn()?);
+        processes.0.push(
+            command
+                .arg(machine)
+                .arg(place.join(at.to_string()))
+                .args([address, &addresses.join(",")])
+                .spawn()?,
+        );
     }
     let native = Native::without_disk;
-    let env = tls(place)?
-        .map_or_else(|| Standard::new(native(), Tcp::default()), |tls| Standard::new(native(), tls.over(Tcp::default())));
+    let env = tls(place)?.map_or_else(
+        || Standard::new(native(), Tcp::default()),
+        |tls| Standard::new(native(), tls.over(Tcp::default())),
+    );
     for _ in 0..300 {
         tokio::time::sleep(Duration::from_millis(100)).await;
         let Ok(client) = ClusterClient::connect(env.clone(), &addresses).await else { continue };
-        if client.members().await?.iter().filter(|member| member.kind == squall_raft::status::Kind::Voter).count() == 3 {
+        if client
+            .members()
+            .await?
+            .iter()
+            .filter(|member| member.kind == squall_raft::status::Kind::Voter)
+            .count()
+            == 3
+        {
             return Ok((processes, client));
         }
     }

@@ -16,11 +16,17 @@ const SECONDS: u32 = 60;
 const WRITERS: u32 = 250;
 
 pub async fn measure(place: &Path) -> Result<()> {
-    println!("| system | median | 99th percentile | 99.9th | most memory of a member |\n|{}", " --- |".repeat(5));
+    println!(
+        "| system | median | 99th percentile | 99.9th | most memory of a member |\n|{}",
+        " --- |".repeat(5)
+    );
     let (members, client) = etcd::start(&place.join("etcd"), 3).await?;
     load("etcd", members, Client::Etcd(client)).await?;
     let snapshots = std::fs::read_dir(place.join("etcd/0/member/snap"))?.flatten();
-    assert!(snapshots.filter(|file| file.path().extension().is_some_and(|it| it == "snap")).count() > 0, "etcd took no snapshot");
+    assert!(
+        snapshots.filter(|file| file.path().extension().is_some_and(|it| it == "snap")).count() > 0,
+        "etcd took no snapshot"
+    );
     for (name, machine) in [("the handle", "map"), ("the object store", "objects")] {
         let (members, client) = squall::start(&place.join(machine), machine, false).await?;
         let puts = if machine == "map" {
@@ -36,14 +42,16 @@ pub async fn measure(place: &Path) -> Result<()> {
     Ok(())
 }
 
-/// A latency counts from the time at which the put was due. So a stall delays all puts that should have begun during it.
+/// A latency counts from the time at which the put was due. So a stall delays all puts that should
+/// have begun during it.
 async fn load(name: &str, members: Processes, client: Client) -> Result<Processes> {
     let began = Instant::now();
     let write = |(writer, client): (u32, Client)| async move {
         let mut latencies = Vec::new();
         for put in (writer..PUTS_PER_SECOND * SECONDS).step_by(WRITERS.try_into()?) {
             // Timers have steps of a millisecond.
-            let due = began + Duration::from_millis(u64::from(put) * 1_000 / u64::from(PUTS_PER_SECOND));
+            let due =
+                began + Duration::from_millis(u64::from(put) * 1_000 / u64::from(PUTS_PER_SECOND));
             let was_late = Instant::now() > due;
             tokio::time::sleep_until(due).await;
             let from = if was_late { due } else { Instant::now() };
@@ -55,8 +63,12 @@ async fn load(name: &str, members: Processes, client: Client) -> Result<Processe
     let writers = JoinSet::from_iter((0..WRITERS).zip(std::iter::repeat(client)).map(write));
     let mut latencies = writers.join_all().await.into_iter().collect::<Result<Vec<_>>>()?.concat();
     latencies.sort_unstable();
-    let [median, high, highest] = [500, 990, 999].map(|share| latencies[latencies.len() * share / 1_000]);
-    let memory = members.0.iter().try_fold(0, |most, member| mib_of(member, "VmHWM:").map(|mib| mib.max(most)))?;
+    let [median, high, highest] =
+        [500, 990, 999].map(|share| latencies[latencies.len() * share / 1_000]);
+    let memory = members
+        .0
+        .iter()
+        .try_fold(0, |most, member| mib_of(member, "VmHWM:").map(|mib| mib.max(most)))?;
     println!("| {name} | {median} µs | {high} µs | {highest} µs | {memory} MiB |");
     Ok(members)
 }

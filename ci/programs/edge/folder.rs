@@ -1,4 +1,5 @@
-//! The promises of folders that no client sees: a boot number never comes twice, and a published snapshot stays.
+//! The promises of folders that no client sees: a boot number never comes twice, and a published
+//! snapshot stays.
 
 use std::fs::File;
 use std::io::{Read as _, Write as _};
@@ -9,7 +10,8 @@ use squall_raft::types::{LogId, LogIndex, Term};
 
 use crate::Outcome;
 
-/// A durable number, as the length of a file. Its folder exists already, so its syncs help nobody else.
+/// A durable number, as the length of a file. Its folder exists already, so its syncs help nobody
+/// else.
 struct Note(File);
 
 impl Note {
@@ -27,11 +29,13 @@ impl Note {
 }
 
 pub fn check() -> Outcome {
-    let ((note, last), boot) = (Note::open("boot")?, Folder::open("deep/data".as_ref())?.boot.0.into());
+    let ((note, last), boot) =
+        (Note::open("boot")?, Folder::open("deep/data".as_ref())?.boot.0.into());
     assert!(last < boot, "boot {boot} follows boot {last}");
     note.set(boot)?;
 
-    let ((note, last), mut store) = (Note::open("snapshot")?, FolderSnapshots::new("/var/lib/deep/snapshots")?);
+    let ((note, last), mut store) =
+        (Note::open("snapshot")?, FolderSnapshots::new("/var/lib/deep/snapshots")?);
     let id = |index| LogId { term: Term(1), index: LogIndex(index) };
     if last > 0 {
         let mut text = String::new();

@@ -1,8 +1,12 @@
-//! Members and clients of our own services, as ordinary programs: `edge SERVICE ADDRESS MEMBERS`, where a client's address is `-`.
+//! Members and clients of our own services, as ordinary programs: `edge SERVICE ADDRESS MEMBERS`,
+//! where a client's address is `-`.
 //!
 //! The counter uses TLS. `ci/programs/run` runs them under the storm.
 
-#![expect(clippy::disallowed_types, reason = "an ordinary program, whose randomness the storm supplies")]
+#![expect(
+    clippy::disallowed_types,
+    reason = "an ordinary program, whose randomness the storm supplies"
+)]
 
 mod folder;
 
@@ -29,12 +33,17 @@ impl Machine for Counter {
     }
 }
 
-/// Runs the member of a builder, with frequent snapshots and small segments, until it halts or gets SIGINT.
+/// Runs the member of a builder, with frequent snapshots and small segments, until it halts or gets
+/// SIGINT.
 macro_rules! serve {
     ($builder:expr, $address:expr, $members:expr) => {{
         let builder = $builder.listen($address).join($members).snapshot_every(20);
-        let raft =
-            builder.tune(|config| (config.snapshots.trailing_entries, config.log.segment_bytes) = (2, 4 << 20)).start().await?;
+        let raft = builder
+            .tune(|config| {
+                (config.snapshots.trailing_entries, config.log.segment_bytes) = (2, 4 << 20)
+            })
+            .start()
+            .await?;
         tokio::select! {
             biased;
             halted = raft.ended() => Err(halted.into()),
@@ -46,19 +55,33 @@ macro_rules! serve {
 #[tokio::main]
 async fn main() -> Outcome {
     let words = Vec::from_iter(std::env::args().skip(1));
-    let tls = |role| Tls::from_files("keys/authority.pem", format!("keys/{role}.pem"), format!("keys/{role}.key"));
+    let tls = |role| {
+        Tls::from_files(
+            "keys/authority.pem",
+            format!("keys/{role}.pem"),
+            format!("keys/{role}.key"),
+        )
+    };
     match Vec::from_iter(words.iter().map(String::as_str))[..] {
         ["counter", "-", members] => {
-            let network = Standard::new(Native::without_disk(), tls("client")?.over(Tcp::default()));
+            let network =
+                Standard::new(Native::without_disk(), tls("client")?.over(Tcp::default()));
             let client = ClusterClient::connect(network, members).await?;
             loop {
-                record("add", "1", async { Ok(client.apply::<Counter>(1).await?.answer.to_string()) }).await?;
+                record("add", "1", async {
+                    Ok(client.apply::<Counter>(1).await?.answer.to_string())
+                })
+                .await?;
             }
         }
         ["objects", "-", members] => use_objects(Store::connect(members).await?).await,
         ["log", "-", members] => use_log(DistributedLog::connect(members).await?).await,
-        ["counter", address, members] => serve!(Raft::<Counter>::builder("deep/data").tls(tls("member")?), address, members),
-        ["objects", address, members] => serve!(Raft::<Objects>::builder("deep/data"), address, members),
+        ["counter", address, members] => {
+            serve!(Raft::<Counter>::builder("deep/data").tls(tls("member")?), address, members)
+        }
+        ["objects", address, members] => {
+            serve!(Raft::<Objects>::builder("deep/data"), address, members)
+        }
         ["log", address, members] => serve!(CommitLog::builder("deep/data")?, address, members),
         ["folder"] => folder::check(),
         _ => Err("usage: edge counter|objects|log ADDRESS MEMBERS, or edge folder".into()),
@@ -79,20 +102,37 @@ async fn record(f: &str, value: &str, operation: impl Future<Output = Outcome<St
 
 async fn use_objects(store: Store) -> Outcome {
     loop {
-        let (read, value) =
-            (async { Ok(store.get("k").await?.map_or("null".into(), |it| it.value.escape_ascii().to_string())) }, number());
+        let (read, value) = (
+            async {
+                Ok(store
+                    .get("k")
+                    .await?
+                    .map_or("null".into(), |it| it.value.escape_ascii().to_string()))
+            },
+            number(),
+        );
         record("read", "null", read).await?;
-        record("write", &value, async { Ok(store.put("k", value.clone()).await.map(|_| value.clone())?) }).await?;
+        record("write", &value, async {
+            Ok(store.put("k", value.clone()).await.map(|_| value.clone())?)
+        })
+        .await?;
     }
 }
 
 async fn use_log(log: DistributedLog) -> Outcome {
     loop {
         let value = number();
-        record("append", &value, async { Ok(log.append(value.clone()).await.map(|_| value.clone())?) }).await?;
+        record("append", &value, async {
+            Ok(log.append(value.clone()).await.map(|_| value.clone())?)
+        })
+        .await?;
         let all = async {
             let records = log.read_batch(0, 8_000).await?;
-            Ok(format!("[{}]", Vec::from_iter(records.iter().map(|it| it.payload.escape_ascii().to_string())).join(",")))
+            Ok(format!(
+                "[{}]",
+                Vec::from_iter(records.iter().map(|it| it.payload.escape_ascii().to_string()))
+                    .join(",")
+            ))
         };
         record("read", "null", all).await?;
     }

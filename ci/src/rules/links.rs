@@ -1,6 +1,7 @@
 //! Links between documents must lead to an existing file, folder or heading.
 //!
-//! Not here: links in doc comments, which rustdoc checks, and links to the web, whose targets change independently.
+//! Not here: links in doc comments, which rustdoc checks, and links to the web, whose targets
+//! change independently.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +19,12 @@ fn of_file(tree: &Tree, file: &File) -> Vec<Finding> {
     for (number, line) in prose(file.text()) {
         for target in targets(&line) {
             if let Some(expected) = broken(tree, file, &target) {
-                findings.push(Finding::new(&file.path, number, format!("a link to `{target}`"), expected));
+                findings.push(Finding::new(
+                    &file.path,
+                    number,
+                    format!("a link to `{target}`"),
+                    expected,
+                ));
             }
         }
     }
@@ -40,7 +46,8 @@ fn broken(tree: &Tree, file: &File, target: &str) -> Option<String> {
         return Some(format!("the file or folder `{path}`"));
     }
     let page = tree.file(&path).filter(|page| page.has_extension("md") && !anchor.is_empty())?;
-    (!anchors(page.text()).contains(&anchor.to_owned())).then(|| format!("a heading of `{path}` that gives `#{anchor}`"))
+    (!anchors(page.text()).contains(&anchor.to_owned()))
+        .then(|| format!("a heading of `{path}` that gives `#{anchor}`"))
 }
 
 fn join(folder: &str, path: &str) -> Option<String> {
@@ -76,7 +83,10 @@ fn prose(text: &str) -> Vec<(usize, String)> {
 fn without_code(line: &str) -> String {
     let pieces: Vec<&str> = line.split('`').collect();
     let last = pieces.len() - 1;
-    let kept = pieces.iter().enumerate().map(|(at, piece)| if at % 2 == 1 && at != last { "" } else { piece });
+    let kept = pieces
+        .iter()
+        .enumerate()
+        .map(|(at, piece)| if at % 2 == 1 && at != last { "" } else { piece });
     kept.collect::<Vec<_>>().join("`")
 }
 
@@ -86,12 +96,17 @@ fn targets(line: &str) -> Vec<String> {
         let rest = &line[at + mark.len()..];
         Some(&rest[..rest.find(')')?])
     });
-    let reference = line.trim_start().strip_prefix('[').and_then(|rest| rest.split_once("]: ")).map(|(_, target)| target);
+    let reference = line
+        .trim_start()
+        .strip_prefix('[')
+        .and_then(|rest| rest.split_once("]: "))
+        .map(|(_, target)| target);
     let words = inline.chain(reference).filter_map(|target| target.split_whitespace().next());
     words.map(|word| word.trim_matches(['<', '>']).to_owned()).collect()
 }
 
-/// The anchors of headings, as GitHub creates them. A second heading with the same name gets the suffix `-1`.
+/// The anchors of headings, as GitHub creates them. A second heading with the same name gets the
+/// suffix `-1`.
 fn anchors(text: &str) -> Vec<String> {
     let mut seen: BTreeMap<String, usize> = BTreeMap::new();
     let mut anchors = Vec::new();

@@ -2,8 +2,9 @@
 //!
 //! A new rule needs a function here, and a fixture in `tests/tidy` that it refuses.
 //!
-//! Not here: rules that clippy and rustc already have (`clippy.toml`, the workspace's lints). Some rules exist in both places.
-//! An `expect` can silence clippy, but only a change of this crate can silence tidy.
+//! Not here: rules that clippy and rustc already have (`clippy.toml`, the workspace's lints). Some
+//! rules exist in both places. An `expect` can silence clippy, but only a change of this crate can
+//! silence tidy.
 
 use crate::finding::Finding;
 use crate::tree::{File, Tree};
@@ -77,8 +78,10 @@ const TREE_RULES: &[TreeRule] = &[
 /// The findings of all rules, sorted by path and line.
 #[must_use]
 pub fn check(tree: &Tree) -> Vec<Finding> {
-    let of_files = tree.files.iter().flat_map(|file| FILE_RULES.iter().flat_map(move |rule| rule(file)));
-    let mut findings: Vec<_> = of_files.chain(TREE_RULES.iter().flat_map(|rule| rule(tree))).collect();
+    let of_files =
+        tree.files.iter().flat_map(|file| FILE_RULES.iter().flat_map(move |rule| rule(file)));
+    let mut findings: Vec<_> =
+        of_files.chain(TREE_RULES.iter().flat_map(|rule| rule(tree))).collect();
     findings.sort();
     findings
 }

@@ -16,8 +16,15 @@ pub fn is_rust(file: &File) -> Vec<Finding> {
         return Vec::new();
     }
     match &file.text {
-        Ok(_) => file.tokens().err().map(|line| Finding::new(&file.path, line, "no Rust", "tokens")).into_iter().collect(),
-        Err(offset) => vec![Finding::new(&file.path, 1, format!("no UTF-8 at byte {offset}"), "UTF-8")],
+        Ok(_) => file
+            .tokens()
+            .err()
+            .map(|line| Finding::new(&file.path, line, "no Rust", "tokens"))
+            .into_iter()
+            .collect(),
+        Err(offset) => {
+            vec![Finding::new(&file.path, 1, format!("no UTF-8 at byte {offset}"), "UTF-8")]
+        }
     }
 }
 
@@ -25,7 +32,9 @@ pub fn is_rust(file: &File) -> Vec<Finding> {
 #[must_use]
 pub fn opens_with_doc(file: &File) -> Vec<Finding> {
     let first = file.text().lines().next().unwrap_or("");
-    if !file.has_extension("rs") || first.strip_prefix("//!").is_some_and(|rest| !rest.trim().is_empty()) {
+    if !file.has_extension("rs")
+        || first.strip_prefix("//!").is_some_and(|rest| !rest.trim().is_empty())
+    {
         return Vec::new();
     }
     let expected = "`//!` and what the file is, what it is not, and what to read next";
@@ -39,7 +48,12 @@ pub fn is_short(file: &File) -> Vec<Finding> {
     if !file.has_extension("rs") || lines <= LINES_MAX {
         return Vec::new();
     }
-    vec![Finding::new(&file.path, lines, format!("{lines} lines"), format!("at most {LINES_MAX}: split it by concern"))]
+    vec![Finding::new(
+        &file.path,
+        lines,
+        format!("{lines} lines"),
+        format!("at most {LINES_MAX}: split it by concern"),
+    )]
 }
 
 /// Checks for tests that do not run, or that pass when something panics. They assert nothing.
@@ -53,14 +67,27 @@ pub fn runs_its_tests(file: &File) -> Vec<Finding> {
     let mut findings = Vec::new();
     for start in find(tokens, "# [") {
         let attribute = &tokens[start..=closing(tokens, start + 1)];
-        for token in attribute.iter().filter(|token| matches!(token.text.as_str(), "ignore" | "should_panic")) {
-            findings.push(Finding::new(&file.path, token.line, format!("`#[{}]`", token.text), expected));
+        for token in attribute
+            .iter()
+            .filter(|token| matches!(token.text.as_str(), "ignore" | "should_panic"))
+        {
+            findings.push(Finding::new(
+                &file.path,
+                token.line,
+                format!("`#[{}]`", token.text),
+                expected,
+            ));
         }
     }
     // The harness shows users which of their own tests it skips.
     let is_of_users = file.path.starts_with("sim/src/harness/");
     for start in find(tokens, "with_ignored_flag").into_iter().filter(|_| !is_of_users) {
-        findings.push(Finding::new(&file.path, tokens[start].line, "`with_ignored_flag`", expected));
+        findings.push(Finding::new(
+            &file.path,
+            tokens[start].line,
+            "`with_ignored_flag`",
+            expected,
+        ));
     }
     findings.extend(ignored_examples(file));
     findings
@@ -69,16 +96,25 @@ pub fn runs_its_tests(file: &File) -> Vec<Finding> {
 /// Examples in documentation are tests too.
 fn ignored_examples(file: &File) -> Vec<Finding> {
     let fences = file.text().lines().enumerate().filter_map(|(number, line)| {
-        let doc = line.trim_start().strip_prefix("///").or_else(|| line.trim_start().strip_prefix("//!"))?;
+        let doc = line
+            .trim_start()
+            .strip_prefix("///")
+            .or_else(|| line.trim_start().strip_prefix("//!"))?;
         let words = doc.trim_start().strip_prefix("```")?;
-        let bad = words.split(',').map(str::trim).find(|word| matches!(*word, "ignore" | "should_panic"))?;
+        let bad = words
+            .split(',')
+            .map(str::trim)
+            .find(|word| matches!(*word, "ignore" | "should_panic"))?;
         Some((number + 1, bad))
     });
     let expected = "an example that runs, or ```text";
-    fences.map(|(line, bad)| Finding::new(&file.path, line, format!("```{bad}"), expected)).collect()
+    fences
+        .map(|(line, bad)| Finding::new(&file.path, line, format!("```{bad}"), expected))
+        .collect()
 }
 
-/// Checks that each property test takes its seed from `squall_effort`. Otherwise it would draw one at a desk, too.
+/// Checks that each property test takes its seed from `squall_effort`. Otherwise it would draw one
+/// at a desk, too.
 #[must_use]
 pub fn seeds_its_property_tests(file: &File) -> Vec<Finding> {
     if !file.has_extension("rs") {
@@ -87,24 +123,40 @@ pub fn seeds_its_property_tests(file: &File) -> Vec<Finding> {
     let tokens = file.tokens().unwrap_or_default();
     let is_seeded = |part| !find(part, "squall_effort : : cases|seeded").is_empty();
 
-    let blocks = find(tokens, "proptest ! {").into_iter().filter(|at| !is_seeded(&tokens[*at..=closing(tokens, at + 2)]));
+    let blocks = find(tokens, "proptest ! {")
+        .into_iter()
+        .filter(|at| !is_seeded(&tokens[*at..=closing(tokens, at + 2)]));
     let runners = find(tokens, "TestRunner : : new").into_iter().filter(|_| !is_seeded(tokens));
     let unseeded = blocks.chain(runners).chain(find(tokens, "TestRunner : : default"));
     let expected = "a configuration from `squall_effort::cases`";
-    unseeded.map(|at| Finding::new(&file.path, tokens[at].line, "a property test with a random seed", expected)).collect()
+    unseeded
+        .map(|at| {
+            Finding::new(
+                &file.path,
+                tokens[at].line,
+                "a property test with a random seed",
+                expected,
+            )
+        })
+        .collect()
 }
 
 /// Checks for debug assertions in the crates that the tests compile without them.
 #[must_use]
 pub fn has_no_idle_assertions(file: &File) -> Vec<Finding> {
-    const WITHOUT: [&str; 4] = ["checkers/src/", "sim/core/src/", "sim/handles/src/", "sim/harness/src/"];
+    const WITHOUT: [&str; 4] =
+        ["checkers/src/", "sim/core/src/", "sim/handles/src/", "sim/harness/src/"];
     if !file.has_extension("rs") || !WITHOUT.iter().any(|folder| file.path.starts_with(folder)) {
         return Vec::new();
     }
     let tokens = file.tokens().unwrap_or_default();
     let starts = find(tokens, "debug_assert|debug_assert_eq|debug_assert_ne !").into_iter();
     let expected = "`assert!`, because no simulated run has the debug assertions of this crate";
-    starts.map(|at| Finding::new(&file.path, tokens[at].line, format!("`{}!`", tokens[at].text), expected)).collect()
+    starts
+        .map(|at| {
+            Finding::new(&file.path, tokens[at].line, format!("`{}!`", tokens[at].text), expected)
+        })
+        .collect()
 }
 
 /// Checks that no source contains a placeholder for missing code.
@@ -115,10 +167,20 @@ pub fn is_finished(file: &File) -> Vec<Finding> {
     }
     let tokens = file.tokens().unwrap_or_default();
     let starts = find(tokens, "todo|unimplemented|dbg !").into_iter();
-    starts.map(|at| Finding::new(&file.path, tokens[at].line, format!("`{}!`", tokens[at].text), "finished code")).collect()
+    starts
+        .map(|at| {
+            Finding::new(
+                &file.path,
+                tokens[at].line,
+                format!("`{}!`", tokens[at].text),
+                "finished code",
+            )
+        })
+        .collect()
 }
 
-/// Checks every `select!` for `biased`. Without it, the order comes from a random source without a seed.
+/// Checks every `select!` for `biased`. Without it, the order comes from a random source without a
+/// seed.
 #[must_use]
 pub fn selects_in_order(file: &File) -> Vec<Finding> {
     if !file.has_extension("rs") {
@@ -126,7 +188,8 @@ pub fn selects_in_order(file: &File) -> Vec<Finding> {
     }
     let tokens = file.tokens().unwrap_or_default();
     let unordered = find(tokens, "select !").into_iter().filter(|at| {
-        let opens = tokens.get(at + 2).is_some_and(|token| matches!(token.text.as_str(), "{" | "(" | "["));
+        let opens =
+            tokens.get(at + 2).is_some_and(|token| matches!(token.text.as_str(), "{" | "(" | "["));
         opens && tokens.get(at + 3).is_none_or(|token| token.text != "biased")
     });
     let expected = "`biased;` first: without it the order is drawn at random";

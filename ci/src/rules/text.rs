@@ -3,17 +3,24 @@
 use crate::finding::Finding;
 use crate::tree::File;
 
-/// Folders at the root of typical machines. They are written without slashes, so that this file passes its own rule.
+/// Folders at the root of typical machines. They are written without slashes, so that this file
+/// passes its own rule.
 const MACHINE: &[&str] = &["work", "root", "home", "tmp", "Users", "workspace", "builds"];
 
 /// Parts of a host's name that mark it as a mirror or a registry.
-const REGISTRY: &[&str] = &["registry", "artifact", "nexus", "mirror", "proxy", "index.", "jfrog", "goproxy"];
+const REGISTRY: &[&str] =
+    &["registry", "artifact", "nexus", "mirror", "proxy", "index.", "jfrog", "goproxy"];
 
 /// Checks that there is no path that exists only on one machine.
 #[must_use]
 pub fn has_no_machine_path(file: &File) -> Vec<Finding> {
     let expected = "a path below the repository, or a folder that the program is given";
-    let hits = |line: &str| MACHINE.iter().find(|folder| has_absolute(line, folder)).map(|folder| format!("`/{folder}/..`"));
+    let hits = |line: &str| {
+        MACHINE
+            .iter()
+            .find(|folder| has_absolute(line, folder))
+            .map(|folder| format!("`/{folder}/..`"))
+    };
     lines(file, expected, hits)
 }
 
@@ -21,22 +28,29 @@ fn has_absolute(line: &str, folder: &str) -> bool {
     let pattern = format!("/{folder}/");
     line.match_indices(&pattern).any(|(at, _)| {
         let before = line[..at].chars().next_back();
-        before.is_none_or(|c| !c.is_alphanumeric() && !matches!(c, '.' | '_' | '-' | '}' | '*' | '~' | ')'))
+        before.is_none_or(|c| {
+            !c.is_alphanumeric() && !matches!(c, '.' | '_' | '-' | '}' | '*' | '~' | ')')
+        })
     })
 }
 
-/// Checks that there is no host from which packages are fetched. Such hosts are configured on the machine.
+/// Checks that there is no host from which packages are fetched. Such hosts are configured on the
+/// machine.
 #[must_use]
 pub fn has_no_registry_host(file: &File) -> Vec<Finding> {
     let expected = "no address of a registry or a mirror, which is the machine's business";
-    let hits = |line: &str| hosts(line).find(|host| is_registry(host)).map(|host| format!("the host `{host}`"));
+    let hits = |line: &str| {
+        hosts(line).find(|host| is_registry(host)).map(|host| format!("the host `{host}`"))
+    };
     lines(file, expected, hits)
 }
 
 fn hosts(line: &str) -> impl Iterator<Item = &str> {
     line.match_indices("://").map(|(at, mark)| {
         let rest = &line[at + mark.len()..];
-        &rest[..rest.find(|c: char| c.is_whitespace() || "/\"'`<>)]}".contains(c)).unwrap_or(rest.len())]
+        &rest[..rest
+            .find(|c: char| c.is_whitespace() || "/\"'`<>)]}".contains(c))
+            .unwrap_or(rest.len())]
     })
 }
 
@@ -47,10 +61,13 @@ fn is_registry(host: &str) -> bool {
     credentials || address || name == "localhost" || REGISTRY.iter().any(|word| name.contains(word))
 }
 
-/// Checks that commands name their packages. A bare `--workspace` would grow with every new crate of the automation.
+/// Checks that commands name their packages. A bare `--workspace` would grow with every new crate
+/// of the automation.
 #[must_use]
 pub fn builds_no_bare_workspace(file: &File) -> Vec<Finding> {
-    let is_command = file.path.starts_with(".ci/") || file.path.starts_with(".github/") || file.path.starts_with(".cargo/");
+    let is_command = file.path.starts_with(".ci/")
+        || file.path.starts_with(".github/")
+        || file.path.starts_with(".cargo/");
     if !is_command && file.path != "README.md" {
         return Vec::new();
     }
@@ -60,5 +77,9 @@ pub fn builds_no_bare_workspace(file: &File) -> Vec<Finding> {
 
 fn lines(file: &File, expected: &str, hits: impl Fn(&str) -> Option<String>) -> Vec<Finding> {
     let lines = file.text().lines().enumerate();
-    lines.filter_map(|(number, line)| Some(Finding::new(&file.path, number + 1, hits(line)?, expected))).collect()
+    lines
+        .filter_map(|(number, line)| {
+            Some(Finding::new(&file.path, number + 1, hits(line)?, expected))
+        })
+        .collect()
 }

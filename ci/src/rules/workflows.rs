@@ -15,11 +15,16 @@ pub fn only_calls_the_script(file: &File) -> Vec<Finding> {
     if file.path != WORKFLOW {
         return Vec::new();
     }
-    let commands: Vec<(usize, &str)> = file.text().lines().enumerate().filter_map(command).collect();
+    let commands: Vec<(usize, &str)> =
+        file.text().lines().enumerate().filter_map(command).collect();
     let other = commands.iter().filter(|(_, command)| command.split(' ').next() != Some(SCRIPT));
-    let expected = format!("`{SCRIPT}` and nothing else, so that a desk can do what the workflow does");
-    let mut findings: Vec<_> =
-        other.map(|(line, command)| Finding::new(&file.path, *line, format!("`{command}`"), expected.as_str())).collect();
+    let expected =
+        format!("`{SCRIPT}` and nothing else, so that a desk can do what the workflow does");
+    let mut findings: Vec<_> = other
+        .map(|(line, command)| {
+            Finding::new(&file.path, *line, format!("`{command}`"), expected.as_str())
+        })
+        .collect();
     if commands.is_empty() {
         findings.push(Finding::new(&file.path, 1, "no step that runs anything", expected));
     }

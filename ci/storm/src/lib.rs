@@ -1,8 +1,8 @@
 //! The storm as one test: runs of all general scenarios, until one fails or the time is spent.
 //!
-//! It judges mutants of the engine, one in each process (`ci/mutants`). Its seeds are the same each time, so what passes
-//! without a mutant is no false alarm with one. `SQUALL_SEED` sets another base seed, `SQUALL_STORM_SECONDS` the CPU time, and
-//! `SQUALL_ARENA` a single arena.
+//! It judges mutants of the engine, one in each process (`ci/mutants`). Its seeds are the same each
+//! time, so what passes without a mutant is no false alarm with one. `SQUALL_SEED` sets another
+//! base seed, `SQUALL_STORM_SECONDS` the CPU time, and `SQUALL_ARENA` a single arena.
 
 #![cfg(test)]
 
@@ -37,7 +37,8 @@ const RUN_MAX: Duration = Duration::from_secs(30);
 fn no_run_fails() -> Result<(), String> {
     panics::keep_quiet();
     let (base, seconds) = (number("SQUALL_SEED", BASE), number("SQUALL_STORM_SECONDS", SECONDS));
-    let arenas = std::env::var("SQUALL_ARENA").map_or(Arenas::Both, |name| Arenas::from_name(&name).expect("an arena's name"));
+    let arenas = std::env::var("SQUALL_ARENA")
+        .map_or(Arenas::Both, |name| Arenas::from_name(&name).expect("an arena's name"));
     let (sender, runs) = channel();
     // A thread of its own, because a mutant can be a loop without an end.
     #[expect(clippy::disallowed_methods, reason = "all runs are on this one thread")]
@@ -48,7 +49,10 @@ fn no_run_fails() -> Result<(), String> {
             Ok(()) => run += 1,
             Err(RecvTimeoutError::Disconnected) => break,
             Err(RecvTimeoutError::Timeout) => {
-                return Err(format!("run {run} from base seed {base} did not end within {} s", RUN_MAX.as_secs()));
+                return Err(format!(
+                    "run {run} from base seed {base} did not end within {} s",
+                    RUN_MAX.as_secs()
+                ));
             }
         }
     }
@@ -58,8 +62,8 @@ fn no_run_fails() -> Result<(), String> {
 
 /// Runs until one fails or the CPU time is spent. Tells each run that ended well.
 ///
-/// The first turn of a scenario in the world lasts until it has reached its marks. A part of the engine that does nothing breaks no
-/// rule.
+/// The first turn of a scenario in the world lasts until it has reached its marks. A part of the
+/// engine that does nothing breaks no rule.
 fn storm(arenas: Arenas, base: u64, cpu_max_ns: u64, ended: &Sender<()>) -> Result<(), String> {
     let turns = Turns::bundled(base);
     let mut sought: BTreeMap<String, Vec<Mark>> = BTreeMap::new();
@@ -67,19 +71,30 @@ fn storm(arenas: Arenas, base: u64, cpu_max_ns: u64, ended: &Sender<()>) -> Resu
     while cpu_ns() + apart_ns < cpu_max_ns {
         let plan = Arc::new(turns.plan_again(turn, attempt));
         let (name, seed) = (&plan.scenario, plan.seed);
-        let arena = if attempt == 0 { arenas.of_run(&turns.named(turn).scenario, seed) } else { ArenaKind::World };
+        let arena = if attempt == 0 {
+            arenas.of_run(&turns.named(turn).scenario, seed)
+        } else {
+            ArenaKind::World
+        };
         let ran = key_value().judge(Arc::clone(&plan), How { arena, ..How::default() }, &|_| ());
         let judged = ran.expect("settings that the engine accepts").judged;
         apart_ns += judged.cpu_ns_apart;
         if let Some(failure) = judged.failure {
-            return Err(format!("turn {turn}, {name} seed {seed} in {arena}: {}: {}", failure.property, failure.message));
+            return Err(format!(
+                "turn {turn}, {name} seed {seed} in {arena}: {}: {}",
+                failure.property, failure.message
+            ));
         }
         let sought = sought.entry(name.clone()).or_insert_with(|| plan.sometimes.clone());
-        sought.retain(|mark| !judged.outcome.as_ref().is_some_and(|outcome| outcome.marks.contains_key(mark)));
+        sought.retain(|mark| {
+            !judged.outcome.as_ref().is_some_and(|outcome| outcome.marks.contains_key(mark))
+        });
         attempt += 1;
         match sought.first().filter(|_| arenas != Arenas::One(ArenaKind::Madsim)) {
             None => (turn, attempt) = (turn + 1, 0),
-            Some(mark) if attempt == RUNS_TO_MISS => return Err(format!("turn {turn}, {name}: no {mark} in {attempt} runs")),
+            Some(mark) if attempt == RUNS_TO_MISS => {
+                return Err(format!("turn {turn}, {name}: no {mark} in {attempt} runs"));
+            }
             Some(_) => {}
         }
         let _ = ended.send(());

@@ -11,7 +11,11 @@ const CORE: &str = "raft/src/core/mod.rs";
 #[test]
 fn a_source_opens_with_what_it_is() {
     assert_eq!(lines(sources::opens_with_doc, CORE, "use std::fmt;\n//! Late.\n"), [1]);
-    assert_eq!(lines(sources::opens_with_doc, CORE, "//!\nfn f() {}\n"), [1], "an empty line says nothing");
+    assert_eq!(
+        lines(sources::opens_with_doc, CORE, "//!\nfn f() {}\n"),
+        [1],
+        "an empty line says nothing"
+    );
     assert_eq!(lines(sources::opens_with_doc, CORE, ""), [1]);
     assert_eq!(lines(sources::opens_with_doc, CORE, "//! Consensus.\n"), NONE);
     assert_eq!(lines(sources::opens_with_doc, "README.md", "# Squall\n"), NONE);
@@ -29,7 +33,10 @@ fn a_source_is_rust_and_utf8() {
     assert_eq!(lines(sources::is_rust, CORE, "fn f() {\n"), [1]);
     assert_eq!(lines(sources::is_rust, CORE, "fn f() {}\n"), NONE);
     let broken = File::of(CORE.to_owned(), Err(17));
-    assert_eq!(sources::is_rust(&broken)[0].to_string(), format!("{CORE}:1: found no UTF-8 at byte 17, expected UTF-8"));
+    assert_eq!(
+        sources::is_rust(&broken)[0].to_string(),
+        format!("{CORE}:1: found no UTF-8 at byte 17, expected UTF-8")
+    );
 }
 
 #[test]
@@ -42,7 +49,11 @@ fn tests_run_and_assert() {
     assert_eq!(lines(rule, CORE, "fn f() {\n    trial.with_ignored_flag(true);\n}\n"), [2]);
     assert_eq!(lines(rule, CORE, "/// ```ignore\n/// f();\n/// ```\nfn f() {}\n"), [1]);
     assert_eq!(lines(rule, CORE, "//! ```rust,should_panic\n//! f();\n//! ```\n"), [1]);
-    let close = "/// #[ignore] is banned, ignore\n/// ```text\n/// ```\n#[doc = \"#[ignore]\"]\nfn ignore() {}\n";
+    let close = "/// #[ignore] is banned, ignore\n\
+             /// ```text\n\
+             /// ```\n\
+             #[doc = \"#[ignore]\"]\n\
+             fn ignore() {}\n";
     assert_eq!(lines(rule, CORE, close), NONE);
 }
 
@@ -51,10 +62,19 @@ fn property_tests_take_their_seed_from_one_place() {
     let rule = sources::seeds_its_property_tests;
     let seeded = "proptest! {\n    #![proptest_config(squall_effort::cases(8))]\n}\n";
     assert_eq!(lines(rule, CORE, seeded), NONE);
-    assert_eq!(lines(rule, CORE, &format!("{seeded}proptest! {{\n    fn f(x: u8) {{}}\n}}\n")), [4]);
+    assert_eq!(
+        lines(rule, CORE, &format!("{seeded}proptest! {{\n    fn f(x: u8) {{}}\n}}\n")),
+        [4]
+    );
     assert_eq!(lines(rule, CORE, "fn f() {\n    TestRunner::new(Config::default());\n}\n"), [2]);
-    assert_eq!(lines(rule, CORE, "fn f() {\n    TestRunner::new(squall_effort::cases(8));\n}\n"), NONE);
-    assert_eq!(lines(rule, CORE, &format!("{seeded}fn f() {{\n    TestRunner::default();\n}}\n")), [5]);
+    assert_eq!(
+        lines(rule, CORE, "fn f() {\n    TestRunner::new(squall_effort::cases(8));\n}\n"),
+        NONE
+    );
+    assert_eq!(
+        lines(rule, CORE, &format!("{seeded}fn f() {{\n    TestRunner::default();\n}}\n")),
+        [5]
+    );
 }
 
 #[test]
@@ -76,7 +96,8 @@ fn nothing_is_left_for_later() {
 fn select_takes_branches_in_order() {
     let bad = "fn f() {\n    tokio::select! {\n        x = y => {}\n    }\n}\n";
     assert_eq!(lines(sources::selects_in_order, CORE, bad), [2]);
-    let close = "fn f() {\n    tokio::select! {\n        biased;\n        x = y => {}\n    }\n    select != 3\n}\n";
+    let close = "fn f() {\n    tokio::select! {\n        biased;\n        x = y => {}\n    }\n    \
+                 select != 3\n}\n";
     assert_eq!(lines(sources::selects_in_order, CORE, close), NONE);
 }
 
@@ -111,14 +132,23 @@ fn runs_are_deterministic() {
             assert_eq!(lines(determinism::is_deterministic, path, case), NONE, "{path}: {case}");
         }
     }
-    assert_eq!(lines(determinism::is_deterministic, CORE, "use std::fs;"), [1], "the engine has no files");
-    assert_eq!(lines(determinism::is_deterministic, "sim/src/scenario/load.rs", "use std::fs;"), NONE);
+    assert_eq!(
+        lines(determinism::is_deterministic, CORE, "use std::fs;"),
+        [1],
+        "the engine has no files"
+    );
+    assert_eq!(
+        lines(determinism::is_deterministic, "sim/src/scenario/load.rs", "use std::fs;"),
+        NONE
+    );
     assert_eq!(
         lines(determinism::is_deterministic, "sim/core/src/world/mod.rs", "use std::env;"),
         [1],
         "a run has no environment"
     );
-    let close = "// A HashMap or Instant::now()\nuse rand_chacha::ChaCha8Rng;\nconst X: &str = \"std::thread\";\n";
+    let close = "// A HashMap or Instant::now()\n\
+             use rand_chacha::ChaCha8Rng;\n\
+             const X: &str = \"std::thread\";\n";
     assert_eq!(lines(determinism::is_deterministic, CORE, close), NONE);
 }
 
@@ -136,18 +166,30 @@ fn the_driver_reaches_the_machine_through_its_env_only() {
         assert_eq!(lines(rule, "raft/src/server/peers/connection.rs", case), [1], "{case}");
         assert_eq!(lines(rule, "raft/src/server/native/mod.rs", case), NONE, "{case}");
     }
-    let anywhere = "use tokio::io::AsyncRead;\nuse tokio::sync::{Notify, mpsc};\nfn f() { tokio::select! { biased; } }\n";
+    let anywhere = "use tokio::io::AsyncRead;\n\
+             use tokio::sync::{Notify, mpsc};\n\
+             fn f() { tokio::select! { biased; } }\n";
     assert_eq!(lines(rule, "raft/src/server/peers/connection.rs", anywhere), NONE);
     assert_eq!(lines(rule, CORE, anywhere), [1, 2, 3], "the engine knows no tasks");
 }
 
 #[test]
 fn decisions_count_in_integers() {
-    for case in ["fn f(x: f64) {}", "const X: u64 = 3 as f32 as u64;", "fn f() { g(1.5); }", "fn f() { g(1e3); }"] {
-        assert_eq!(lines(determinism::has_no_floats, "sim/core/src/world/mod.rs", case), [1], "{case}");
+    for case in [
+        "fn f(x: f64) {}",
+        "const X: u64 = 3 as f32 as u64;",
+        "fn f() { g(1.5); }",
+        "fn f() { g(1e3); }",
+    ] {
+        assert_eq!(
+            lines(determinism::has_no_floats, "sim/core/src/world/mod.rs", case),
+            [1],
+            "{case}"
+        );
         assert_eq!(lines(determinism::has_no_floats, "sim/benches/world.rs", case), NONE, "{case}");
     }
-    let close = "fn f() { x.0.1 + 0xfe + 1_000_u64 + 0b1 + 7usize + 1_isize; a[1..2]; g(\"1.5\", '.') }";
+    let close =
+        "fn f() { x.0.1 + 0xfe + 1_000_u64 + 0b1 + 7usize + 1_isize; a[1..2]; g(\"1.5\", '.') }";
     assert_eq!(lines(determinism::has_no_floats, CORE, close), NONE);
 }
 
@@ -155,12 +197,23 @@ fn decisions_count_in_integers() {
 fn an_exception_covers_its_file_and_must_be_needed() {
     let threads = "fn f() { std::thread::scope(|_| ()); }";
     assert_eq!(lines(determinism::is_deterministic, "sim/src/campaign/sweep.rs", threads), NONE);
-    assert_eq!(lines(determinism::is_deterministic, "sim/src/campaign/sweep.rs", "use std::collections::HashMap;"), [1]);
-    let edges: &[determinism::Edge] = &[("sim/src/a.rs", &[determinism::Ban::Threads, determinism::Ban::Clock], "why")];
+    assert_eq!(
+        lines(
+            determinism::is_deterministic,
+            "sim/src/campaign/sweep.rs",
+            "use std::collections::HashMap;"
+        ),
+        [1]
+    );
+    let edges: &[determinism::Edge] =
+        &[("sim/src/a.rs", &[determinism::Ban::Threads, determinism::Ban::Clock], "why")];
     let tree = Tree::new(vec![File::new("sim/src/a.rs", threads)]);
     let stale = determinism::stale_edges(&tree, edges);
     assert_eq!(stale.len(), 1);
-    assert_eq!(stale[0].to_string(), "sim/src/a.rs:1: found an unused exception for Clock, expected its removal from EDGES");
+    assert_eq!(
+        stale[0].to_string(),
+        "sim/src/a.rs:1: found an unused exception for Clock, expected its removal from EDGES"
+    );
 }
 
 #[test]
@@ -178,7 +231,10 @@ fn sources_know_only_the_crates_below_them() {
         assert!(!lines(rule, path, bad).is_empty(), "{path}: {bad}");
     }
     for (path, good) in [
-        ("sim/src/lib.rs", "use squall_raft::types::Term;\nuse squall_checkers::Violation;\nuse madsim::time;"),
+        (
+            "sim/src/lib.rs",
+            "use squall_raft::types::Term;\nuse squall_checkers::Violation;\nuse madsim::time;",
+        ),
         ("raft/tests/x.rs", "//! Not here: `squall_sim::world`.\nuse squall_raft::types::Term;"),
         ("ci/peers/benches/peers/main.rs", "use squall_peers::trio;\nuse squall_raft::core;"),
         ("ci/tests/x.rs", "use squall_ci::tree;\nconst X: &str = \"use squall_sim::x;\";"),
@@ -221,14 +277,19 @@ fn no_module_uses_a_higher_layer() {
     ] {
         assert_eq!(lines(rule, path, bad), [1], "{bad}");
     }
-    for good in ["use crate::server::env::Env;", "use super::handle;", "pub use crate::server::handle::Raft;"] {
+    for good in [
+        "use crate::server::env::Env;",
+        "use super::handle;",
+        "pub use crate::server::handle::Raft;",
+    ] {
         assert_eq!(lines(rule, "raft/src/server/peers/peer.rs", good), NONE, "{good}");
     }
 }
 
 #[test]
 fn a_module_has_one_form() {
-    let mixed = [("raft/src/core.rs", ""), ("raft/src/core/read.rs", ""), ("raft/src/store/mod.rs", "")];
+    let mixed =
+        [("raft/src/core.rs", ""), ("raft/src/core/read.rs", ""), ("raft/src/store/mod.rs", "")];
     assert_eq!(
         messages(modules::have_one_form, &mixed),
         ["raft/src/core.rs:1: found a file next to a folder of its name, \

@@ -53,10 +53,22 @@ macro_rules! release {
             }
         }
 
-        async fn $start<const V: u32>(site: &Site<'_>, at: usize) -> Result<$engine::Raft<Sum<V>>, $engine::BuildError> {
-            let builder = $engine::Raft::builder(site.folder.join(at.to_string())).listen(&site.list[at]).join(&site.list);
-            let builder = builder.tune(|config| (config.snapshots.trailing_entries, config.log.segment_bytes) = (0, 4 << 20));
-            Ok(builder.election_timeout(Duration::from_secs(1)).join_within(TIMEOUT).start().await?.within(TIMEOUT))
+        async fn $start<const V: u32>(
+            site: &Site<'_>,
+            at: usize,
+        ) -> Result<$engine::Raft<Sum<V>>, $engine::BuildError> {
+            let builder = $engine::Raft::builder(site.folder.join(at.to_string()))
+                .listen(&site.list[at])
+                .join(&site.list);
+            let builder = builder.tune(|config| {
+                (config.snapshots.trailing_entries, config.log.segment_bytes) = (0, 4 << 20)
+            });
+            Ok(builder
+                .election_timeout(Duration::from_secs(1))
+                .join_within(TIMEOUT)
+                .start()
+                .await?
+                .within(TIMEOUT))
         }
     };
 }
@@ -79,21 +91,32 @@ async fn eventually(what: &str, holds: impl Fn() -> bool) -> Outcome {
 
 #[track_caller]
 fn assert_too_new(result: Result<impl Debug, new::Failure>) {
-    assert!(matches!(result, Err(new::Failure::Refused(new::node::request::Refused::Unreadable))), "found {result:?}");
+    assert!(
+        matches!(result, Err(new::Failure::Refused(new::node::request::Refused::Unreadable))),
+        "found {result:?}"
+    );
 }
 
 #[tokio::main(worker_threads = 2)]
 async fn main() -> Outcome {
     let folder = std::env::args().nth(1).ok_or("expected a folder; ci/upgrade/run gives one")?;
-    // These ports are below those that the system gives out, so no connection takes one while its member is down.
-    let ports = (0..1_000).map(|port| format!("127.0.0.1:{}", 29_000 + std::process::id() % 100 * 10 + port));
-    let site = &Site { folder: Path::new(&folder), list: ports.filter(|at| TcpListener::bind(at).is_ok()).take(3).collect() };
+    // These ports are below those that the system gives out, so no connection takes one while its
+    // member is down.
+    let ports = (0..1_000)
+        .map(|port| format!("127.0.0.1:{}", 29_000 + std::process::id() % 100 * 10 + port));
+    let site = &Site {
+        folder: Path::new(&folder),
+        list: ports.filter(|at| TcpListener::bind(at).is_ok()).take(3).collect(),
+    };
 
     services::commit_log(site).await?;
     services::objects(site).await?;
 
-    println!("handles of both releases found one cluster, and each client gets answers that it can read");
-    let (a, b, c) = tokio::join!(start_new::<2>(site, 0), start_old::<2>(site, 1), start_old::<2>(site, 2));
+    println!(
+        "handles of both releases found one cluster, and each client gets answers that it can read"
+    );
+    let (a, b, c) =
+        tokio::join!(start_new::<2>(site, 0), start_old::<2>(site, 1), start_old::<2>(site, 2));
     let (a, b, c) = (a?, b?, c?);
     a.hand_over_to(a.id()).await?;
     assert_eq!(a.apply(Command::Add(2)).await?.answer, (Some(()), "1".to_owned()));
@@ -103,7 +126,9 @@ async fn main() -> Outcome {
     println!("an old member takes over a snapshot with dropped answers");
     c.shutdown().await?;
     for _ in 0..9 {
-        let client = old::ClusterClient::connect(old::Native::without_disk(), a.address()).await?.within(TIMEOUT);
+        let client = old::ClusterClient::connect(old::Native::without_disk(), a.address())
+            .await?
+            .within(TIMEOUT);
         client.apply::<Sum<2>>(Command::Long(4 << 20)).await?;
     }
     a.snapshot().await?;
@@ -118,7 +143,12 @@ async fn main() -> Outcome {
     assert_too_new(a.apply(Command::Add(3)).await);
     a.apply(Command::Add(2)).await?;
     let obstacle = format!("node {} runs version 2", b.id());
-    let says_so = || a.status().problems.iter().any(|it| it.kind == ProblemKind::Upgrade && it.text.contains(&obstacle));
+    let says_so = || {
+        a.status()
+            .problems
+            .iter()
+            .any(|it| it.kind == ProblemKind::Upgrade && it.text.contains(&obstacle))
+    };
     eventually("the status names the old member", says_so).await?;
     a.client()?.backup().await?;
     a.shutdown().await?;
@@ -131,8 +161,14 @@ async fn main() -> Outcome {
         member.shutdown().await?;
         upgraded.push(start_new::<3>(site, at).await?);
     }
-    eventually("the upgrade ends", || upgraded.iter().all(|member| member.status().cluster_version == Some(3))).await?;
+    eventually("the upgrade ends", || {
+        upgraded.iter().all(|member| member.status().cluster_version == Some(3))
+    })
+    .await?;
     assert_eq!(upgraded[2].apply(Command::Echo(Some(()))).await?.answer.0, Some(()));
     assert_eq!(upgraded[2].apply(Command::Add(3)).await?.answer.1, "4");
-    eventually("no problem is left", || upgraded.iter().all(|member| member.status().problems.is_empty())).await
+    eventually("no problem is left", || {
+        upgraded.iter().all(|member| member.status().problems.is_empty())
+    })
+    .await
 }

@@ -1,9 +1,13 @@
 //! Upgrades a cluster of real processes one by one under writes, and takes it back.
 //!
-//! `ci/upgrade/run` builds this program against the last release and against today's engine, so it may use only names that both
-//! have. It is a member, a client, or the test that starts those.
+//! `ci/upgrade/run` builds this program against the last release and against today's engine, so it
+//! may use only names that both have. It is a member, a client, or the test that starts those.
 //! Read next: [`cluster`].
-#![expect(clippy::disallowed_types, clippy::disallowed_methods, reason = "real processes, on the wall clock")]
+#![expect(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    reason = "real processes, on the wall clock"
+)]
 
 mod cluster;
 mod roles;
@@ -34,12 +38,21 @@ async fn main() -> ExitCode {
 }
 
 async fn run(arguments: &[&str]) -> Outcome<()> {
-    let by_node =
-        |addresses: &[&str]| -> BTreeMap<_, _> { NODES.into_iter().zip(addresses.iter().map(ToString::to_string)).collect() };
+    let by_node = |addresses: &[&str]| -> BTreeMap<_, _> {
+        NODES.into_iter().zip(addresses.iter().map(ToString::to_string)).collect()
+    };
     match *arguments {
-        ["test", old, new, folder] => test([Path::new(old), Path::new(new)], Path::new(folder)).await,
+        ["test", old, new, folder] => {
+            test([Path::new(old), Path::new(new)], Path::new(folder)).await
+        }
         [mode @ ("begin" | "serve"), id, folder, ref addresses @ ..] => {
-            roles::serve(mode == "begin", NodeId(id.parse()?), Path::new(folder), by_node(addresses)).await
+            roles::serve(
+                mode == "begin",
+                NodeId(id.parse()?),
+                Path::new(folder),
+                by_node(addresses),
+            )
+            .await
         }
         ["write", key, ref addresses @ ..] => roles::write(key, &by_node(addresses)).await,
         _ => Err("expected the arguments `test OLD NEW FOLDER`; ci/upgrade/run gives them".into()),
@@ -59,13 +72,19 @@ async fn test(programs: [&Path; 2], folder: &Path) -> Outcome<()> {
 }
 
 /// Bootstraps a cluster, and in each round restarts one member after the other with a release.
-async fn roll(programs: [&Path; 2], folder: &Path, bootstrapper: Release, rounds: &[(Release, Stop)]) -> Outcome<()> {
+async fn roll(
+    programs: [&Path; 2],
+    folder: &Path,
+    bootstrapper: Release,
+    rounds: &[(Release, Stop)],
+) -> Outcome<()> {
     println!("the {bootstrapper} release founds a cluster");
     let mut cluster = Cluster::start(programs, folder, bootstrapper)?;
     cluster.writes_go_on().await?;
     for (release, stop) in rounds {
         for node in NODES {
-            // The member misses so many writes that it needs a snapshot. The two others are the only quorum meanwhile.
+            // The member misses so many writes that it needs a snapshot. The two others are the
+            // only quorum meanwhile.
             cluster.stop(node, *stop).await?;
             cluster.writes_go_on().await?;
             cluster.restart(node, *release)?;
@@ -75,7 +94,10 @@ async fn roll(programs: [&Path; 2], folder: &Path, bootstrapper: Release, rounds
                 cluster.hand_over(leader).await?;
                 cluster.writes_go_on().await?;
             }
-            println!("node {node} runs the {release} release after a {stop:?}, has every write, and each member has led");
+            println!(
+                "node {node} runs the {release} release after a {stop:?}, has every write, and \
+                 each member has led"
+            );
         }
     }
     println!("every member has all {} acknowledged writes, each once", cluster.finish().await?);

@@ -1,10 +1,11 @@
-//! Logs that take turns: each one appends the same batches, in a new folder per round, one contender at a time.
+//! Logs that take turns: each one appends the same batches, in a new folder per round, one
+//! contender at a time.
 //!
-//! The measured time runs from the finished batch in memory to the end of its append. It is wall-clock time, because most of it
-//! is spent waiting for the disk.
+//! The measured time runs from the finished batch in memory to the end of its append. It is
+//! wall-clock time, because most of it is spent waiting for the disk.
 //!
-//! Rounds are interleaved, and each one starts with another contender. So other load on the machine affects all contenders
-//! alike. Figures are medians.
+//! Rounds are interleaved, and each one starts with another contender. So other load on the machine
+//! affects all contenders alike. Figures are medians.
 
 use std::fs;
 use std::path::Path;
@@ -30,7 +31,8 @@ impl Shape {
         self.payload_bytes * self.batch
     }
 
-    /// Batches that are not measured: the first ones run with cold caches and include one-time setup.
+    /// Batches that are not measured: the first ones run with cold caches and include one-time
+    /// setup.
     pub const fn warm_up(&self) -> usize {
         self.appends / 10 + 1
     }
@@ -38,11 +40,18 @@ impl Shape {
     /// All payloads differ, so that compressing a batch gains nothing.
     pub fn payloads(&self) -> Vec<Bytes> {
         let all = noise(self.batch_bytes());
-        (0..self.batch).map(|at| all.slice(at * self.payload_bytes..(at + 1) * self.payload_bytes)).collect()
+        (0..self.batch)
+            .map(|at| all.slice(at * self.payload_bytes..(at + 1) * self.payload_bytes))
+            .collect()
     }
 
     pub fn name(&self) -> String {
-        format!("append-{}-x{}{}", self.payload_bytes, self.batch, if self.syncs { "" } else { "-unsynced" })
+        format!(
+            "append-{}-x{}{}",
+            self.payload_bytes,
+            self.batch,
+            if self.syncs { "" } else { "-unsynced" }
+        )
     }
 }
 
@@ -88,13 +97,17 @@ impl Outcome {
 
 pub fn run(folder: &Path, shape: &Shape, contenders: &[Contender], rounds: usize) -> Vec<Outcome> {
     let payloads = shape.payloads();
-    let contenders: Vec<&Contender> = contenders.iter().filter(|contender| shape.syncs || !contender.only_synced).collect();
-    let mut outcomes: Vec<Outcome> =
-        contenders.iter().map(|contender| Outcome { name: contender.name, ..Outcome::default() }).collect();
+    let contenders: Vec<&Contender> =
+        contenders.iter().filter(|contender| shape.syncs || !contender.only_synced).collect();
+    let mut outcomes: Vec<Outcome> = contenders
+        .iter()
+        .map(|contender| Outcome { name: contender.name, ..Outcome::default() })
+        .collect();
     for round in 0..rounds {
         for turn in 0..contenders.len() {
             let at = (round + turn) % contenders.len();
-            let latencies_ns = take_turn(&folder.join(contenders[at].name), shape, contenders[at], &payloads);
+            let latencies_ns =
+                take_turn(&folder.join(contenders[at].name), shape, contenders[at], &payloads);
             let elapsed_ns: u64 = latencies_ns.iter().sum();
             outcomes[at].rates.push(latencies_ns.len() as u64 * 1_000_000_000 / elapsed_ns.max(1));
             outcomes[at].latencies_ns.extend(latencies_ns);
@@ -147,5 +160,8 @@ pub fn noise(len: usize) -> Bytes {
 fn nth_of(figures: &[u64], percent: usize) -> u64 {
     let mut sorted = figures.to_vec();
     sorted.sort_unstable();
-    sorted.get((sorted.len() * percent / 100).min(sorted.len().saturating_sub(1))).copied().unwrap_or(0)
+    sorted
+        .get((sorted.len() * percent / 100).min(sorted.len().saturating_sub(1)))
+        .copied()
+        .unwrap_or(0)
 }

@@ -1,10 +1,12 @@
-//! The limit: consecutive plain writes of as many bytes as the store writes, each followed by an `fdatasync`.
+//! The limit: consecutive plain writes of as many bytes as the store writes, each followed by an
+//! `fdatasync`.
 //!
-//! They go to a file that the store has created, so the same amount is reserved and initialized. The file has room for a whole
-//! round. A log writes no byte twice, and a second write would find its pages in memory already.
+//! They go to a file that the store has created, so the same amount is reserved and initialized.
+//! The file has room for a whole round. A log writes no byte twice, and a second write would find
+//! its pages in memory already.
 //!
-//! There are no checksums, no second file and no rotation. A log that writes one batch at a time and makes each one durable
-//! cannot be faster.
+//! There are no checksums, no second file and no rotation. A log that writes one batch at a time
+//! and makes each one durable cannot be faster.
 
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt as _;
@@ -20,19 +22,29 @@ use super::squall::{Store, frame_bytes, options};
 const FIRST_OFFSET: u64 = 4_096;
 
 pub const fn contender() -> Contender {
-    Contender { name: "limit", only_synced: false, open: |folder, shape| Box::new(Plain::open(folder, shape, false)) }
+    Contender {
+        name: "limit",
+        only_synced: false,
+        open: |folder, shape| Box::new(Plain::open(folder, shape, false)),
+    }
 }
 
-/// The same on bytes that were all written before, so that the file system has no metadata to update.
+/// The same on bytes that were all written before, so that the file system has no metadata to
+/// update.
 pub const fn overwriting() -> Contender {
-    Contender { name: "overwriting", only_synced: true, open: |folder, shape| Box::new(Plain::open(folder, shape, true)) }
+    Contender {
+        name: "overwriting",
+        only_synced: true,
+        open: |folder, shape| Box::new(Plain::open(folder, shape, true)),
+    }
 }
 
 struct Plain {
     file: File,
     frame: Bytes,
     offset: u64,
-    /// The offset at which writing starts over; `None` for a file without reserved space, which grows.
+    /// The offset at which writing starts over; `None` for a file without reserved space, which
+    /// grows.
     end: Option<u64>,
     syncs: bool,
 }
@@ -45,7 +57,8 @@ impl Plain {
         let segment_bytes = options.segment_bytes.max(round_bytes);
         drop(Store::boot(folder, Options { segment_bytes, ..options }));
         let mut files = fs::read_dir(folder.join("log")).expect("a folder of benches");
-        let path = files.next().expect("the store has made a file").expect("it can be listed").path();
+        let path =
+            files.next().expect("the store has made a file").expect("it can be listed").path();
         let file = File::options().write(true).open(path).expect("a file of benches");
         let mut len = file.metadata().expect("a file of benches").len();
         if overwrites {

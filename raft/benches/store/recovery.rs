@@ -1,11 +1,14 @@
-//! Recovery of a log from a warm page cache, and reading back all its entries, compared with plain reads of its files.
+//! Recovery of a log from a warm page cache, and reading back all its entries, compared with plain
+//! reads of its files.
 //!
 //! - Plain reads go through one buffer of 1 MiB and ignore the content.
-//! - A recovery checks every byte and ends with the newest entries in memory, as many as the cache holds.
-//! - A dry run checks the same bytes but only counts entries. It shows how much of a recovery is checking.
+//! - A recovery checks every byte and ends with the newest entries in memory, as many as the cache
+//!   holds.
+//! - A dry run checks the same bytes but only counts entries. It shows how much of a recovery is
+//!   checking.
 //!
-//! Contenders take turns, and figures are medians. Contenders for the same kind of log share one folder, because two logs are stored
-//! in the page cache differently.
+//! Contenders take turns, and figures are medians. Contenders for the same kind of log share one
+//! folder, because two logs are stored in the page cache differently.
 
 use std::fs::{self, File};
 use std::io::Read as _;
@@ -47,13 +50,21 @@ pub const fn reading() -> Recoverer {
     Recoverer { name: "reading", recover: |folder, _| read(&folder.join("log")), ..squall() }
 }
 
-/// The store with an empty cache, reading every entry from the first one on, as for a follower far behind.
+/// The store with an empty cache, reading every entry from the first one on, as for a follower far
+/// behind.
 pub const fn reading_back() -> Recoverer {
     Recoverer { recover: read_back, ..squall() }
 }
 
-/// Measures and prints the rows that begin with `what`. The first contender is compared with the others.
-pub fn measure(folder: &Path, what: &str, recoverers: &[Recoverer], rounds: usize, wanted: &dyn Fn(&str) -> bool) {
+/// Measures and prints the rows that begin with `what`. The first contender is compared with the
+/// others.
+pub fn measure(
+    folder: &Path,
+    what: &str,
+    recoverers: &[Recoverer],
+    rounds: usize,
+    wanted: &dyn Fn(&str) -> bool,
+) {
     let shapes = [(256, 256), (4 << 10, 16), (64 << 10, 16), (1 << 20, 1)];
     let shapes = shapes.map(|(payload_bytes, batch)| Shape {
         payload_bytes,
@@ -73,14 +84,21 @@ pub fn measure(folder: &Path, what: &str, recoverers: &[Recoverer], rounds: usiz
             let row = if at == 0 { name(&shape) } else { String::new() };
             let ratio = if at == 0 { String::new() } else { decimal(*us, medians_us[0]) };
             let megabytes = decimal((shape.appends * shape.batch_bytes()) as u64, *us);
-            println!("{row:<28}{:<18}{:>12}{megabytes:>12}{ratio:>8}", recoverers[at].name, decimal(*us, 1_000));
+            println!(
+                "{row:<28}{:<18}{:>12}{megabytes:>12}{ratio:>8}",
+                recoverers[at].name,
+                decimal(*us, 1_000)
+            );
         }
     }
 }
 
 /// The median time of each contender in microseconds.
 fn row(folder: &Path, shape: &Shape, recoverers: &[Recoverer], rounds: usize) -> Vec<u64> {
-    let folders: Vec<_> = recoverers.iter().map(|recoverer| folder.join(format!("recovery-{}", recoverer.log.name))).collect();
+    let folders: Vec<_> = recoverers
+        .iter()
+        .map(|recoverer| folder.join(format!("recovery-{}", recoverer.log.name)))
+        .collect();
     let recover = |at: usize| (recoverers[at].recover)(&folders[at], shape.appends * shape.batch);
     for (at, recoverer) in recoverers.iter().enumerate() {
         if !folders[..at].contains(&folders[at]) {
@@ -164,7 +182,8 @@ fn read(log: &Path) -> Duration {
     let mut buffer = vec![0; BUFFER_BYTES];
     let began = Instant::now();
     for entry in fs::read_dir(log).expect("a folder of benches") {
-        let mut file = File::open(entry.expect("it can be listed").path()).expect("a file of benches");
+        let mut file =
+            File::open(entry.expect("it can be listed").path()).expect("a file of benches");
         while file.read(&mut buffer).expect("a file of benches") > 0 {}
     }
     began.elapsed()

@@ -21,7 +21,9 @@ fn shapes() -> Vec<Shape> {
     for syncs in [true, false] {
         let (fewest, most) = if syncs { SYNCED_APPENDS } else { UNSYNCED_APPENDS };
         for payload_bytes in PAYLOADS_BYTES {
-            for batch in BATCHES.into_iter().filter(|batch| batch * payload_bytes <= BATCH_BYTES_MAX) {
+            for batch in
+                BATCHES.into_iter().filter(|batch| batch * payload_bytes <= BATCH_BYTES_MAX)
+            {
                 let appends = (ROUND_BYTES / (batch * payload_bytes)).clamp(fewest, most);
                 shapes.push(Shape { payload_bytes, batch, syncs, appends });
             }
@@ -31,7 +33,12 @@ fn shapes() -> Vec<Shape> {
 }
 
 /// Measures and prints the rows. The first contender is compared with the others.
-pub fn appends(folder: &Path, contenders: &[Contender], rounds: usize, wanted: &dyn Fn(&str) -> bool) {
+pub fn appends(
+    folder: &Path,
+    contenders: &[Contender],
+    rounds: usize,
+    wanted: &dyn Fn(&str) -> bool,
+) {
     let shapes: Vec<Shape> = shapes().into_iter().filter(|shape| wanted(&shape.name())).collect();
     if shapes.is_empty() {
         return;

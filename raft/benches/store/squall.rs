@@ -1,5 +1,6 @@
-//! The store on real files. Appends run on one thread, which carries out each operation at once. A recovery uses a second
-//! thread for its operations, as in the driver, because it requests the next piece before it processes the last one.
+//! The store on real files. Appends run on one thread, which carries out each operation at once. A
+//! recovery uses a second thread for its operations, as in the driver, because it requests the next
+//! piece before it processes the last one.
 
 use std::path::Path;
 use std::sync::{Arc, mpsc};
@@ -16,7 +17,11 @@ use squall_raft::types::{BootNumber, IoId, LogId};
 use super::contest::{Contender, Log, Shape};
 
 pub const fn contender() -> Contender {
-    Contender { name: "squall", only_synced: false, open: |folder, shape| Box::new(Store::open(folder, shape)) }
+    Contender {
+        name: "squall",
+        only_synced: false,
+        open: |folder, shape| Box::new(Store::open(folder, shape)),
+    }
 }
 
 pub fn options() -> Options {
@@ -58,7 +63,10 @@ impl Store {
         let mut wal = Wal::boot(options, boot, &mut in_flight);
         let (files, recovered) = recover(files, &mut wal, &mut in_flight);
         let index = recovered.log.last().index.0;
-        (Self { boot, files, wal, in_flight, syncs: true, seq: 0, index, prepared: None }, recovered)
+        (
+            Self { boot, files, wal, in_flight, syncs: true, seq: 0, index, prepared: None },
+            recovered,
+        )
     }
 
     /// Reads an entry back, together with its neighbours in the same read.
@@ -74,7 +82,9 @@ impl Store {
     fn step(&mut self) -> Option<StoreEvent> {
         let (op, what) = self.in_flight.pop().expect("an operation is under way");
         let what = match what {
-            DiskOp::WriteSync { file, offset, bytes } if !self.syncs => DiskOp::Write { file, offset, bytes },
+            DiskOp::WriteSync { file, offset, bytes } if !self.syncs => {
+                DiskOp::Write { file, offset, bytes }
+            }
             other => other,
         };
         let result = self.files.execute(&what);
@@ -84,7 +94,11 @@ impl Store {
 }
 
 /// Carries out operations on a separate thread until the log is recovered.
-fn recover(mut files: Files, wal: &mut Wal, in_flight: &mut Vec<(OpId, DiskOp)>) -> (Files, Recovered) {
+fn recover(
+    mut files: Files,
+    wal: &mut Wal,
+    in_flight: &mut Vec<(OpId, DiskOp)>,
+) -> (Files, Recovered) {
     let (queue, asked) = mpsc::channel::<(OpId, DiskOp)>();
     let (done, ended) = mpsc::channel();
     let disk = thread::spawn(move || {
@@ -140,7 +154,8 @@ pub fn frame_bytes(shape: &Shape) -> usize {
     let carry_out = |wal: &mut Wal, in_flight: &mut Vec<(OpId, DiskOp)>| {
         let mut written = 0;
         while let Some((op, what)) = in_flight.pop() {
-            let reply = if what == DiskOp::List { DiskReply::Files(Vec::new()) } else { DiskReply::Done };
+            let reply =
+                if what == DiskOp::List { DiskReply::Files(Vec::new()) } else { DiskReply::Done };
             if let DiskOp::WriteSync { bytes, .. } = what {
                 written = bytes.len();
             }
@@ -156,7 +171,10 @@ pub fn frame_bytes(shape: &Shape) -> usize {
 
 /// The entries that follow an index.
 fn batch(last: u64, payloads: &[Bytes]) -> Persist {
-    let entry = |(index, payload): (u64, &Bytes)| Entry { id: LogId::new(1, index), payload: Payload::Command(payload.clone()) };
+    let entry = |(index, payload): (u64, &Bytes)| Entry {
+        id: LogId::new(1, index),
+        payload: Payload::Command(payload.clone()),
+    };
     let entries: Arc<[Entry]> = (last + 1..).zip(payloads).map(entry).collect();
     Persist::Append(entries)
 }

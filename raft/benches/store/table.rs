@@ -13,8 +13,13 @@ pub fn head() {
 /// `ratio` is the rate of the first contender divided by that of this one.
 pub fn row(shape: &Shape, outcomes: &[Outcome]) {
     for (at, outcome) in outcomes.iter().enumerate() {
-        let (row, bytes) = if at == 0 { (shape.name(), frame_bytes(shape).to_string()) } else { Default::default() };
-        let ratio = if at == 0 { String::new() } else { decimal(outcomes[0].rate(), outcome.rate()) };
+        let (row, bytes) = if at == 0 {
+            (shape.name(), frame_bytes(shape).to_string())
+        } else {
+            Default::default()
+        };
+        let ratio =
+            if at == 0 { String::new() } else { decimal(outcomes[0].rate(), outcome.rate()) };
         println!(
             "{row:<28}{bytes:>11}  {:<18}{:>12}{:>12}{:>12}{:>12}{ratio:>8}",
             outcome.name,

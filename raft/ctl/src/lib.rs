@@ -1,7 +1,8 @@
-//! `squallctl`, the program for operators. It talks to any embedder's cluster, and links no simulator.
+//! `squallctl`, the program for operators. It talks to any embedder's cluster, and links no
+//! simulator.
 //!
-//! The manual is `raft/docs/operating.md`. This library is no interface for other programs: it is what `squallctl` and `squall`
-//! share, which is the command [`wal`] and the way to print.
+//! The manual is `raft/docs/operating.md`. This library is no interface for other programs: it is
+//! what `squallctl` and `squall` share, which is the command [`wal`] and the way to print.
 
 #![doc(hidden)]
 
@@ -24,7 +25,8 @@ pub mod shell;
 pub mod shown;
 pub mod wal;
 
-/// The reason why a command cannot continue, as a message for people. Names in it are escaped by [`shown`].
+/// The reason why a command cannot continue, as a message for people. Names in it are escaped by
+/// [`shown`].
 #[derive(Debug)]
 pub struct Refused(pub String);
 

@@ -1,4 +1,5 @@
-//! Commands to paste: the command that starts this program, and arguments that a shell passes on unchanged.
+//! Commands to paste: the command that starts this program, and arguments that a shell passes on
+//! unchanged.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -19,7 +20,8 @@ pub fn command() -> &'static str {
     COMMAND.get().copied().unwrap_or("squallctl")
 }
 
-/// Quotes a path as one argument on one line. A path that begins with a dash is not taken for an option.
+/// Quotes a path as one argument on one line. A path that begins with a dash is not taken for an
+/// option.
 pub fn quoted(path: impl AsRef<Path>) -> String {
     let path = path.as_ref().as_os_str().as_encoded_bytes();
     let here: &[u8] = if path.starts_with(b"-") { b"./" } else { b"" };
@@ -36,14 +38,17 @@ pub fn word(bytes: &[u8]) -> String {
     }
 }
 
-/// Escapes invisible characters, and bytes that are not text. Bash, zsh and POSIX 2024 read this notation.
+/// Escapes invisible characters, and bytes that are not text. Bash, zsh and POSIX 2024 read this
+/// notation.
 fn escaped(path: &[u8]) -> String {
     let mut out = String::from("$'");
     for chunk in path.utf8_chunks() {
         for c in chunk.valid().chars() {
             match c {
                 '\'' | '\\' => out.extend(['\\', c]),
-                c if !is_printable(c) => c.encode_utf8(&mut [0; 4]).bytes().for_each(|byte| octal(&mut out, byte)),
+                c if !is_printable(c) => {
+                    c.encode_utf8(&mut [0; 4]).bytes().for_each(|byte| octal(&mut out, byte))
+                }
                 c => out.push(c),
             }
         }
@@ -93,7 +98,10 @@ mod tests {
         for path in paths {
             let argument = quoted(OsStr::from_bytes(path));
             assert!(!argument.contains(char::is_control), "{argument:?}");
-            let said = Command::new("bash").args(["-c", &format!("printf %s {argument}")]).output().expect("bash runs");
+            let said = Command::new("bash")
+                .args(["-c", &format!("printf %s {argument}")])
+                .output()
+                .expect("bash runs");
             assert_eq!(said.stdout, path, "{argument}");
         }
     }

@@ -1,7 +1,8 @@
-//! Arbitrary bytes on a connection: no panic, the same messages however the bytes are cut, and each message can be encoded
-//! again.
+//! Arbitrary bytes on a connection: no panic, the same messages however the bytes are cut, and each
+//! message can be encoded again.
 //!
-//! The properties are those of `raft/tests/engine/wire/hostile.rs`, which `cargo test` checks with fewer inputs.
+//! The properties are those of `raft/tests/engine/wire/hostile.rs`, which `cargo test` checks with
+//! fewer inputs.
 
 #![no_main]
 

@@ -1,6 +1,8 @@
-//! Encoded messages for a core: no panic, a refused message changes nothing, committed entries stay.
+//! Encoded messages for a core: no panic, a refused message changes nothing, committed entries
+//! stay.
 //!
-//! The properties are those of `raft/tests/engine/wire/fed.rs`, which `cargo test` checks with fewer inputs.
+//! The properties are those of `raft/tests/engine/wire/fed.rs`, which `cargo test` checks with
+//! fewer inputs.
 
 #![no_main]
 

@@ -1,4 +1,5 @@
-//! The distributed log in three processes. Four producers append, and a consumer follows, while Raft's leader is killed three times.
+//! The distributed log in three processes. Four producers append, and a consumer follows, while
+//! Raft's leader is killed three times.
 //!
 //! ```sh
 //! cargo run -p squall-services --features commit-log --example commit_log
@@ -19,7 +20,12 @@ const RECORDS_EACH: usize = 500;
 #[tokio::main]
 async fn main() -> Result<()> {
     if let [_, folder, address, list] = &Vec::from_iter(std::env::args())[..] {
-        let _member = CommitLog::builder(folder)?.listen(address).join(list).snapshot_every(300).start().await?;
+        let _member = CommitLog::builder(folder)?
+            .listen(address)
+            .join(list)
+            .snapshot_every(300)
+            .start()
+            .await?;
         return processes::until_the_end().await;
     }
     let mut members = Members::start().await?;

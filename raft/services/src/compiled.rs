@@ -1,6 +1,8 @@
-//! The library's own copy of each service for the standard environment, so that a user's crate generates none.
+//! The library's own copy of each service for the standard environment, so that a user's crate
+//! generates none.
 //!
-//! It works as `server/compiled.rs` of the engine does: other crates reuse the instances of functions with `#[inline(never)]`.
+//! It works as `server/compiled.rs` of the engine does: other crates reuse the instances of
+//! functions with `#[inline(never)]`.
 
 #![expect(dead_code, reason = "the code behind a static is generated although nothing reads it")]
 
@@ -14,7 +16,8 @@ type Calls = fn() -> Boxed<'static, Option<()>>;
 #[cfg(feature = "objects")]
 static OBJECTS: Calls = || {
     Box::pin(async {
-        let store = crate::objects::Store::at(&squall_raft::Raft::builder("").start().await.ok()?).ok()?;
+        let store =
+            crate::objects::Store::at(&squall_raft::Raft::builder("").start().await.ok()?).ok()?;
         store.wait_for("").await.ok().map(drop)
     })
 };

@@ -9,7 +9,8 @@ use squall_raft::server::handle::Replicated;
 use squall_raft::server::network::{Standard, Tcp};
 use squall_raft::{ClusterClient, Failure, Native, Raft};
 
-/// The pauses before a command without room is repeated. A full leader may transfer leadership meanwhile, or learn of new room.
+/// The pauses before a command without room is repeated. A full leader may transfer leadership
+/// meanwhile, or learn of new room.
 const FULL_PAUSES_MS: [u64; 5] = [10, 20, 40, 80, 160];
 
 pub(crate) struct Link<M: Replicated, E: Env> {
@@ -26,7 +27,9 @@ impl<M: Replicated, E: Env> Clone for Link<M, E> {
 
 impl<M: Replicated> Link<M, Standard> {
     pub async fn connect(addresses: impl Addresses) -> Result<Self, Failure> {
-        ClusterClient::connect(Standard::new(Native::without_disk(), Tcp::default()), addresses).await.map(Self::over)
+        ClusterClient::connect(Standard::new(Native::without_disk(), Tcp::default()), addresses)
+            .await
+            .map(Self::over)
     }
 }
 
@@ -40,7 +43,10 @@ impl<M: Replicated, E: Env> Link<M, E> {
     }
 
     pub fn within(&self, limit: Duration) -> Self {
-        Self { client: self.client.within(limit), member: self.member.as_ref().map(|member| member.within(limit)) }
+        Self {
+            client: self.client.within(limit),
+            member: self.member.as_ref().map(|member| member.within(limit)),
+        }
     }
 
     /// The client, or the reason why the member has ended.
@@ -54,11 +60,14 @@ impl<M: Replicated, E: Env> Link<M, E> {
 
     /// Like [`Self::apply`], for a command that needs room. Returns `None` if the cluster has none.
     pub async fn apply_if_room(&self, command: M::Command) -> Result<Option<M::Answer>, Failure> {
-        let (command, env, mut pauses) = (M::encode(command)?, self.client.env(), FULL_PAUSES_MS.into_iter());
+        let (command, env, mut pauses) =
+            (M::encode(command)?, self.client.env(), FULL_PAUSES_MS.into_iter());
         loop {
             env.submits(&command);
             match (self.running()?.command_at(command.clone()).await, pauses.next()) {
-                (Err(Failure::Refused(Refused::NoRoom)), Some(ms)) => env.pause_until(env.now().plus_ns(ms * 1_000_000)).await,
+                (Err(Failure::Refused(Refused::NoRoom)), Some(ms)) => {
+                    env.pause_until(env.now().plus_ns(ms * 1_000_000)).await
+                }
                 (Err(Failure::Refused(Refused::NoRoom)), None) => return Ok(None),
                 (answer, _) => return M::decode(answer?.1).map(Some).map_err(Failure::Answer),
             }

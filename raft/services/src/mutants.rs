@@ -1,7 +1,9 @@
-//! The switch for mutants: deliberate bugs that the storm must find. Without the feature `mutants`, none can be active.
+//! The switch for mutants: deliberate bugs that the storm must find. Without the feature `mutants`,
+//! none can be active.
 //!
-//! The variable `SQUALL_MUTANT` has the id of the active one: `objects/timer-ignores-drift` for `mutant!(TimerIgnoresDrift)`.
-//! `ci/service-mutants` finds the uses of the macro, and runs the storm of each mutant's service.
+//! The variable `SQUALL_MUTANT` has the id of the active one: `objects/timer-ignores-drift` for
+//! `mutant!(TimerIgnoresDrift)`. `ci/service-mutants` finds the uses of the macro, and runs the
+//! storm of each mutant's service.
 
 /// Returns whether the mutant of this name is active.
 macro_rules! mutant {

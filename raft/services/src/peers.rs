@@ -1,7 +1,8 @@
 //! The other members and their room, as one of them sees them.
 //!
-//! A command that frees room would wait for ever after one that most members cannot take. So each member tells its *credit*, and a
-//! leader proposes no more than a quorum has promised. Members of older releases tell none, and count as having room.
+//! A command that frees room would wait for ever after one that most members cannot take. So each
+//! member tells its *credit*, and a leader proposes no more than a quorum has promised. Members of
+//! older releases tell none, and count as having room.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -16,7 +17,8 @@ use tokio::sync::Notify;
 
 use crate::lock;
 
-/// The query whose answer is a [`Standing`]. It is no command, because its answer differs from member to member.
+/// The query whose answer is a [`Standing`]. It is no command, because its answer differs from
+/// member to member.
 pub(crate) const STANDING: &[u8] = b"STANDING1";
 
 /// The beginning of that answer. The commit log had it first.
@@ -71,7 +73,8 @@ impl Account {
     /// The value up to which so many other voters have room. Silence alone refuses nothing.
     fn ceiling(&self, count: usize) -> u64 {
         let told = || self.voters.iter().filter_map(|voter| self.ceilings.get(voter).copied());
-        let shared = told().filter(|ceiling| told().filter(|other| other >= ceiling).count() >= count);
+        let shared =
+            told().filter(|ceiling| told().filter(|other| other >= ceiling).count() >= count);
         shared.max().or(told().min()).unwrap_or(u64::MAX)
     }
 }
@@ -107,7 +110,11 @@ impl Budget {
             let (runs_low, spent) = (self.runs_low.notified(), lock(&self.account).spent);
             let answer = client.local_query(STANDING).await;
             // The appends since the last question may not have reached that member yet.
-            self.on_response(id, std::mem::replace(&mut before, spent), answer.ok().map(|(_, bytes)| bytes));
+            self.on_response(
+                id,
+                std::mem::replace(&mut before, spent),
+                answer.ok().map(|(_, bytes)| bytes),
+            );
             tokio::select! {
                 biased;
                 () = runs_low => {}
@@ -120,7 +127,8 @@ impl Budget {
         let account = &mut *lock(&self.account);
         account.ceilings.remove(&id);
         if let Some(answer) = answer {
-            let Standing { credit, lowest } = Standing::decode(&answer).unwrap_or(Standing { credit: u64::MAX, lowest: 0 });
+            let Standing { credit, lowest } =
+                Standing::decode(&answer).unwrap_or(Standing { credit: u64::MAX, lowest: 0 });
             account.ceilings.insert(id, spent.saturating_add(credit));
             account.lowest = account.lowest.max(lowest);
         }
@@ -140,9 +148,13 @@ impl<E: Env> Drop for Peer<E> {
 
 impl<E: Env> Peers<E> {
     pub fn follow(&mut self, own: &ClusterClient<E>, status: &Status, budget: &Arc<Budget>) {
-        let (mut before, others) =
-            (std::mem::take(&mut self.0), || status.members.iter().filter(|member| member.id != status.id));
-        for key in others().filter(|it| it.kind != Kind::Witness).filter_map(|it| Some((it.id, it.address.clone()?))) {
+        let (mut before, others) = (std::mem::take(&mut self.0), || {
+            status.members.iter().filter(|member| member.id != status.id)
+        });
+        for key in others()
+            .filter(|it| it.kind != Kind::Witness)
+            .filter_map(|it| Some((it.id, it.address.clone()?)))
+        {
             let peer = before.remove(&key).unwrap_or_else(|| {
                 let client = own.of_one(key.0, &key.1).within(own.pace().limit(TIMEOUT));
                 Peer(client.clone(), own.env().spawn(Arc::clone(budget).keep_asking(key.0, client)))
@@ -157,6 +169,10 @@ impl<E: Env> Peers<E> {
     /// The clients of the members that answer.
     #[cfg(feature = "commit-log")]
     pub fn reachable(&self) -> Vec<ClusterClient<E>> {
-        self.0.values().map(|peer| peer.0.clone()).filter(|client| client.troubles().is_empty()).collect()
+        self.0
+            .values()
+            .map(|peer| peer.0.clone())
+            .filter(|client| client.troubles().is_empty())
+            .collect()
     }
 }

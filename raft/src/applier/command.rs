@@ -1,4 +1,5 @@
-//! The format of a command in a log entry: a registration, or a session with its numbers and the user's bytes.
+//! The format of a command in a log entry: a registration, or a session with its numbers and the
+//! user's bytes.
 //!
 //! The format is stored in logs, so existing kinds never change and new ones may only be added.
 
@@ -23,7 +24,8 @@ pub enum Command<B = Bytes> {
         /// The user's command.
         command: B,
     },
-    /// Advance the log's time, and close the sessions that were not used for long. Only leaders propose it.
+    /// Advance the log's time, and close the sessions that were not used for long. Only leaders
+    /// propose it.
     Time {
         /// Nanoseconds since the last such entry or the leader's election, on the leader's clock.
         passed_ns: u64,
@@ -61,8 +63,8 @@ impl<B: AsRef<[u8]>> Command<B> {
 }
 
 impl<'a> Command<&'a [u8]> {
-    /// Reads an entry's payload; `None` if it is no command. The user's bytes are borrowed, because sharing them would
-    /// cost two atomic operations per entry.
+    /// Reads an entry's payload; `None` if it is no command. The user's bytes are borrowed, because
+    /// sharing them would cost two atomic operations per entry.
     #[must_use]
     pub fn decode(bytes: &'a [u8]) -> Option<Self> {
         match bytes.split_first()? {
@@ -73,7 +75,9 @@ impl<'a> Command<&'a [u8]> {
                 first_outstanding: word(bytes, 17)?,
                 command: &bytes[HEADER..],
             }),
-            (&TIME, rest) if rest.len() == 2 * 8 => Some(Self::Time { passed_ns: word(bytes, 1)?, expiry_ns: word(bytes, 9)? }),
+            (&TIME, rest) if rest.len() == 2 * 8 => {
+                Some(Self::Time { passed_ns: word(bytes, 1)?, expiry_ns: word(bytes, 9)? })
+            }
             _ => None,
         }
     }
@@ -92,10 +96,18 @@ mod tests {
     /// Logs hold these bytes.
     #[test]
     fn the_format_stays() {
-        let session = Command::Session { session: SessionId(1), sequence: 2, first_outstanding: 3, command: b"x" };
+        let session = Command::Session {
+            session: SessionId(1),
+            sequence: 2,
+            first_outstanding: 3,
+            command: b"x",
+        };
         let time = Command::<&[u8]>::Time { passed_ns: 4, expiry_ns: 5 };
         assert_eq!(Command::<&[u8]>::Register.encode(), [1][..]);
-        assert_eq!(session.encode(), [2, 1, 0, 0, 0, 0, 0, 0, 0, 2, 0, 0, 0, 0, 0, 0, 0, 3, 0, 0, 0, 0, 0, 0, 0, b'x'][..]);
+        assert_eq!(
+            session.encode(),
+            [2, 1, 0, 0, 0, 0, 0, 0, 0, 2, 0, 0, 0, 0, 0, 0, 0, 3, 0, 0, 0, 0, 0, 0, 0, b'x'][..]
+        );
         assert_eq!(time.encode(), [3, 4, 0, 0, 0, 0, 0, 0, 0, 5, 0, 0, 0, 0, 0, 0, 0][..]);
     }
 
@@ -104,7 +116,9 @@ mod tests {
 
         #[test]
         fn round_trip(session: u64, sequence: u64, first_outstanding: u64, command: Vec<u8>) {
-            let command = Command::Session { session: SessionId(session), sequence, first_outstanding, command: &command[..] };
+            let command = Command::Session {
+                session: SessionId(session), sequence, first_outstanding, command: &command[..]
+            };
             let encoded = command.encode();
             prop_assert_eq!(Command::decode(&encoded), Some(command));
             let time = Command::Time { passed_ns: sequence, expiry_ns: first_outstanding };

@@ -45,16 +45,37 @@ macro_rules! erase {
         }
 
         impl<S: StateMachine + Send + 'static> Erased for S {
-            $(fn $change(&mut self, $($input: $input_type),*) $(-> $outcome)? { StateMachine::$change(self, $($input),*) })*
-            $(fn $read(&self, $($question: $question_type),*) -> $answer { StateMachine::$read(self, $($question),*) })*
+            $(
+                fn $change(&mut self, $($input: $input_type),*) $(-> $outcome)? {
+                    StateMachine::$change(self, $($input),*)
+                }
+            )*
+            $(
+                fn $read(&self, $($question: $question_type),*) -> $answer {
+                    StateMachine::$read(self, $($question),*)
+                }
+            )*
             $(fn $make(&self) -> AnyMachine { AnyMachine::new(StateMachine::$make(self)) })*
             fn copy(&self) -> AnyMachine { AnyMachine::new(self.clone()) }
         }
 
-        #[deny(clippy::missing_trait_methods, reason = "a default would hide the method of the state machine inside")]
+        #[
+            deny(
+                clippy::missing_trait_methods,
+                reason = "a default would hide the method of the state machine inside"
+            )
+        ]
         impl StateMachine for AnyMachine {
-            $(#[inline] fn $change(&mut self, $($input: $input_type),*) $(-> $outcome)? { self.0.$change($($input),*) })*
-            $(#[inline] fn $read(&self, $($question: $question_type),*) -> $answer { self.0.$read($($question),*) })*
+            $(
+                #[inline] fn $change(
+                    &mut self, $($input: $input_type),*
+                ) $(-> $outcome)? { self.0.$change($($input),*) }
+            )*
+            $(
+                #[inline] fn $read(
+                    &self, $($question: $question_type),*
+                ) -> $answer { self.0.$read($($question),*) }
+            )*
             $(fn $make(&self) -> Self { self.0.$make() })*
         }
     };

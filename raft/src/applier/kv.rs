@@ -24,7 +24,10 @@ use crate::hash_encoding::Sink;
 /// let put = Operation::Put { key: Bytes::from_static(b"k"), value: Bytes::from_static(b"v") };
 /// assert_eq!(Answer::decode(&kv.apply(&put.encode())), Some(Answer::Done));
 /// let get = Operation::Get { key: Bytes::from_static(b"k") };
-/// assert_eq!(Answer::decode(&kv.query(&get.encode())), Some(Answer::Value(Some(Bytes::from_static(b"v")))));
+/// assert_eq!(
+///     Answer::decode(&kv.query(&get.encode())),
+///     Some(Answer::Value(Some(Bytes::from_static(b"v"))))
+/// );
 /// ```
 #[derive(Clone, Debug, Default)]
 pub struct Kv {
@@ -50,7 +53,8 @@ struct Durable {
 struct Value {
     /// A copy, because a slice of a log entry would keep the whole entry in memory.
     bytes: Vec<u8>,
-    /// Digest of key and value, kept so that it need not be computed again when the value is removed.
+    /// Digest of key and value, kept so that it need not be computed again when the value is
+    /// removed.
     digest: u64,
 }
 
@@ -113,7 +117,8 @@ const APPEND: u8 = 3;
 const CAS: u8 = 4;
 const DELETE: u8 = 5;
 
-/// An operation that borrows its parts, so that executing it does not cost a reference count per part.
+/// An operation that borrows its parts, so that executing it does not cost a reference count per
+/// part.
 #[derive(Clone, Copy)]
 enum Borrowed<'a> {
     Get { key: &'a [u8] },
@@ -132,7 +137,9 @@ impl Operation {
             Self::Put { key, value } => encode_parts(PUT, &[key, value]),
             Self::Append { key, value } => encode_parts(APPEND, &[key, value]),
             Self::Cas { key, expected: None, value } => encode_parts(CAS, &[key, value]),
-            Self::Cas { key, expected: Some(expected), value } => encode_parts(CAS, &[key, value, expected]),
+            Self::Cas { key, expected: Some(expected), value } => {
+                encode_parts(CAS, &[key, value, expected])
+            }
             Self::Delete { key } => encode_parts(DELETE, &[key]),
         }
     }
@@ -145,7 +152,9 @@ impl Operation {
             Borrowed::Get { key } => Self::Get { key: own(key) },
             Borrowed::Put { key, value } => Self::Put { key: own(key), value: own(value) },
             Borrowed::Append { key, value } => Self::Append { key: own(key), value: own(value) },
-            Borrowed::Cas { key, expected, value } => Self::Cas { key: own(key), expected: expected.map(own), value: own(value) },
+            Borrowed::Cas { key, expected, value } => {
+                Self::Cas { key: own(key), expected: expected.map(own), value: own(value) }
+            }
             Borrowed::Delete { key } => Self::Delete { key: own(key) },
         })
     }
@@ -253,7 +262,8 @@ impl StateMachine for Kv {
     }
 
     fn save(&self, from: Option<&[u8]>) -> Option<Part> {
-        if self.refused_ppm == MILLION || from.is_some() && self.digest % MILLION < self.refused_ppm {
+        if self.refused_ppm == MILLION || from.is_some() && self.digest % MILLION < self.refused_ppm
+        {
             return None;
         }
         let part_bytes = if self.refused_ppm > 0 { 1 } else { PART_BYTES };
@@ -280,12 +290,20 @@ impl StateMachine for Kv {
     }
 
     fn fresh(&self) -> Self {
-        if self.persists { Self { values: BTreeMap::new(), digest: 0, durable: None, ..*self } } else { self.clone() }
+        if self.persists {
+            Self { values: BTreeMap::new(), digest: 0, durable: None, ..*self }
+        } else {
+            self.clone()
+        }
     }
 
     fn persist(&mut self, note: &dyn Fn() -> Vec<u8>) {
         if self.persists {
-            self.durable = Some(Arc::new(Durable { values: self.values.clone(), digest: self.digest, note: note().into() }));
+            self.durable = Some(Arc::new(Durable {
+                values: self.values.clone(),
+                digest: self.digest,
+                note: note().into(),
+            }));
         }
     }
 
@@ -317,11 +335,16 @@ impl Kv {
     #[must_use]
     pub fn after_crash(&self) -> Option<Self> {
         let Durable { values, digest, .. } = &**self.durable.as_ref()?;
-        Some(Self { values: values.clone(), digest: *digest, durable: self.durable.clone(), ..*self })
+        Some(Self {
+            values: values.clone(),
+            digest: *digest,
+            durable: self.durable.clone(),
+            ..*self
+        })
     }
 
-    /// The same store with one key in each part of a snapshot. It refuses the second part in so many of a million states. If that is
-    /// all of them, it has no snapshots.
+    /// The same store with one key in each part of a snapshot. It refuses the second part in so
+    /// many of a million states. If that is all of them, it has no snapshots.
     #[must_use]
     pub fn refusing_snapshots(self, ppm: u64) -> Self {
         Self { refused_ppm: ppm, ..self }
@@ -410,11 +433,8 @@ mod tests {
             small().prop_map(|key| Operation::Get { key }),
             (small(), small()).prop_map(|(key, value)| Operation::Put { key, value }),
             (small(), small()).prop_map(|(key, value)| Operation::Append { key, value }),
-            (small(), prop::option::of(small()), small()).prop_map(|(key, expected, value)| Operation::Cas {
-                key,
-                expected,
-                value
-            }),
+            (small(), prop::option::of(small()), small())
+                .prop_map(|(key, expected, value)| Operation::Cas { key, expected, value }),
             small().prop_map(|key| Operation::Delete { key }),
         ]
     }
@@ -431,12 +451,19 @@ mod tests {
         fn arbitrary_bytes_never_panic(bytes: Vec<u8>) {
             let bytes = Bytes::from(bytes);
             let answer = Kv::default().apply(&bytes);
-            prop_assert_eq!(Answer::decode(&answer) == Some(Answer::Malformed), Operation::decode(&bytes).is_none());
+            prop_assert_eq!(
+                Answer::decode(&answer) == Some(Answer::Malformed),
+                Operation::decode(&bytes).is_none()
+            );
         }
 
-        /// Equal states have equal digests and different states do not, whatever operations led to them.
+        /// Equal states have equal digests and different states do not, whatever operations led to
+        /// them.
         #[test]
-        fn the_digest_depends_on_the_state_alone(one in prop::collection::vec(operation(), 0..20), other in prop::collection::vec(operation(), 0..20)) {
+        fn the_digest_depends_on_the_state_alone(
+            one in prop::collection::vec(operation(), 0..20),
+            other in prop::collection::vec(operation(), 0..20)
+        ) {
             let run = |operations: &[Operation]| {
                 let mut kv = Kv::default();
                 for operation in operations {

@@ -1,8 +1,9 @@
 //! The time of the log, by which sessions expire.
 //!
-//! Leaders advance it by entries, each with the time that has passed on the leader's monotonic clock since the last one or since
-//! its election. So it is the same at every member, and no wall clock counts. It may run late, because a leader's time before its
-//! first entry is lost. Sessions then live longer, and never shorter.
+//! Leaders advance it by entries, each with the time that has passed on the leader's monotonic
+//! clock since the last one or since its election. So it is the same at every member, and no wall
+//! clock counts. It may run late, because a leader's time before its first entry is lost. Sessions
+//! then live longer, and never shorter.
 //!
 //! Not here: the entries ([`crate::node`]), the sessions ([`super::session`]).
 
@@ -25,12 +26,14 @@ pub(super) struct LogTime {
 }
 
 impl LogTime {
-    /// Advances the time at an entry. Returns the last entry that is at least `span_ns` old, if there is a new one.
+    /// Advances the time at an entry. Returns the last entry that is at least `span_ns` old, if
+    /// there is a new one.
     pub fn pass(&mut self, index: LogIndex, passed_ns: u64, span_ns: u64) -> Option<LogIndex> {
         self.now_ns = self.now_ns.saturating_add(passed_ns);
         let now_ns = self.now_ns;
         let mut old = None;
-        while let Some((mark, _)) = self.marks.pop_front_if(|(_, at_ns)| now_ns - *at_ns >= span_ns) {
+        while let Some((mark, _)) = self.marks.pop_front_if(|(_, at_ns)| now_ns - *at_ns >= span_ns)
+        {
             old = Some(mark);
         }
         if self.marks.len() == MARKS_MAX {
@@ -51,7 +54,10 @@ impl LogTime {
             return 0;
         }
         let mut digest = Digest::new(self.now_ns);
-        self.marks.iter().flat_map(|(index, at_ns)| [index.0, *at_ns]).for_each(|number| digest.u64(number));
+        self.marks
+            .iter()
+            .flat_map(|(index, at_ns)| [index.0, *at_ns])
+            .for_each(|number| digest.u64(number));
         digest.value()
     }
 
@@ -86,7 +92,8 @@ mod tests {
         assert_eq!(LogTime::restore(&time.save()), Some(time.clone()));
         assert_eq!(LogTime::restore(&time.save()[1..]), None);
         // Snapshots hold these numbers.
-        let numbers: Vec<u8> = [55u64, 12, 54, 13, 55].into_iter().flat_map(u64::to_le_bytes).collect();
+        let numbers: Vec<u8> =
+            [55u64, 12, 54, 13, 55].into_iter().flat_map(u64::to_le_bytes).collect();
         assert_eq!(time.save(), numbers);
     }
 

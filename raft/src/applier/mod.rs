@@ -1,8 +1,8 @@
 //! Client sessions and the user's state machine, advanced together, one entry at a time.
 //!
-//! A session makes a retried command take effect once (thesis, §6.3). Each command carries the session's id and a
-//! sequence number. Answers are cached until the client says that it has them. The cache is part of the replicated
-//! state, so every leader has it.
+//! A session makes a retried command take effect once (thesis, §6.3). Each command carries the
+//! session's id and a sequence number. Answers are cached until the client says that it has them.
+//! The cache is part of the replicated state, so every leader has it.
 //! Not here: the commit rule (`core`). Read next: `session`, [`kv`].
 
 #[doc(hidden)]
@@ -36,19 +36,21 @@ use crate::types::{ClusterId, Incarnation, LogId, LogIndex, SessionId, Term};
 /// All replicas apply the same commands in the same order and must come to the same
 /// state: no clock, randomness or unordered map inside.
 pub trait StateMachine: Clone {
-    /// Applies a command and answers it. Bytes that are no command must be answered too, because they are in the log
-    /// and every replica applies them.
+    /// Applies a command and answers it. Bytes that are no command must be answered too, because
+    /// they are in the log and every replica applies them.
     fn apply(&mut self, command: &[u8]) -> Bytes;
 
-    /// Like [`Self::apply`], for a state machine that needs the place of the command in the log. The node calls this one.
+    /// Like [`Self::apply`], for a state machine that needs the place of the command in the log.
+    /// The node calls this one.
     #[inline]
     fn apply_at(&mut self, at: &Applying, command: &[u8]) -> Bytes {
         let _ = at;
         self.apply(command)
     }
 
-    /// The reason why the state machine cannot continue, such as a command of a newer version or a database that has failed. A server
-    /// then halts, and does not answer the command. The state machine must not change any more. The default is `None`.
+    /// The reason why the state machine cannot continue, such as a command of a newer version or a
+    /// database that has failed. A server then halts, and does not answer the command. The state
+    /// machine must not change any more. The default is `None`.
     #[inline]
     fn failure(&self) -> Option<&str> {
         None
@@ -60,24 +62,28 @@ pub trait StateMachine: Clone {
     /// A digest of the whole state, kept up incrementally: it is asked for after every entry.
     fn digest(&self) -> u64;
 
-    /// Returns whether every command takes far less than a millisecond. A server then applies commands in the step that commits them,
-    /// which saves two switches of threads for each batch. The default is false: commands may take seconds, and a thread applies them
-    /// while the node continues.
+    /// Returns whether every command takes far less than a millisecond. A server then applies
+    /// commands in the step that commits them, which saves two switches of threads for each batch.
+    /// The default is false: commands may take seconds, and a thread applies them while the node
+    /// continues.
     fn is_quick(&self) -> bool {
         false
     }
 
-    /// A part of a snapshot of the present state. `from` is `None` for the first part, and then [`Part::next`] of the part
-    /// before. The default is `None`: the state machine has no snapshots, so its node keeps the whole log.
+    /// A part of a snapshot of the present state. `from` is `None` for the first part, and then
+    /// [`Part::next`] of the part before. The default is `None`: the state machine has no
+    /// snapshots, so its node keeps the whole log.
     ///
-    /// The node takes a [view](Self::view) first and asks that, while later commands are applied. A state that fits in memory
-    /// twice can be one part. The node drops the snapshot if a later part is `None`, or if a part has 1 GiB or more.
+    /// The node takes a [view](Self::view) first and asks that, while later commands are applied. A
+    /// state that fits in memory twice can be one part. The node drops the snapshot if a later part
+    /// is `None`, or if a part has 1 GiB or more.
     fn save(&self, from: Option<&[u8]>) -> Option<Part> {
         let _ = from;
         None
     }
 
-    /// Adds a part of a snapshot to the state machine. All parts come in their order, to a [fresh](Self::fresh) state machine.
+    /// Adds a part of a snapshot to the state machine. All parts come in their order, to a
+    /// [fresh](Self::fresh) state machine.
     ///
     /// # Errors
     /// If the part cannot be read. The node then drops the snapshot and continues as before.
@@ -86,72 +92,81 @@ pub trait StateMachine: Clone {
         Err(RestoreError::new("this state machine has no snapshots"))
     }
 
-    /// Counts the next parts of a snapshot as restored, if this member has their content already, and returns their exact lengths.
-    /// The leader then does not send them. A follower that [streams snapshots](Self::streams_snapshots) asks after each part. The
-    /// default skips nothing.
+    /// Counts the next parts of a snapshot as restored, if this member has their content already,
+    /// and returns their exact lengths. The leader then does not send them. A follower that
+    /// [streams snapshots](Self::streams_snapshots) asks after each part. The default skips
+    /// nothing.
     fn skip_parts(&mut self) -> Vec<u64> {
         Vec::new()
     }
 
-    /// A copy for a snapshot. Later commands must not change it. The default is a clone, which is wrong for a handle to a
-    /// database: that returns a read transaction or the like.
+    /// A copy for a snapshot. Later commands must not change it. The default is a clone, which is
+    /// wrong for a handle to a database: that returns a read transaction or the like.
     #[must_use]
     fn view(&self) -> Self {
         self.clone()
     }
 
-    /// A state machine that has applied nothing. The node calls this on the one that it was started with. The default is a
-    /// clone, which is wrong for a handle to a database that holds something: that returns another, empty one.
+    /// A state machine that has applied nothing. The node calls this on the one that it was started
+    /// with. The default is a clone, which is wrong for a handle to a database that holds
+    /// something: that returns another, empty one.
     #[must_use]
     fn fresh(&self) -> Self {
         self.clone()
     }
 
-    /// Makes the state durable, together with a note, on a disk of the state machine's own. Whatever was applied later must be
-    /// gone after a crash. From then on, [`Self::persisted`] returns the note, also on another state machine that is opened in
-    /// the same place. A [fresh](Self::fresh) state machine takes the place of the former one.
+    /// Makes the state durable, together with a note, on a disk of the state machine's own.
+    /// Whatever was applied later must be gone after a crash. From then on, [`Self::persisted`]
+    /// returns the note, also on another state machine that is opened in the same place. A
+    /// [fresh](Self::fresh) state machine takes the place of the former one.
     ///
     /// The default does nothing: the node then restores the state from a snapshot or from the log.
     fn persist(&mut self, note: &dyn Fn() -> Vec<u8>) {
         let _ = note;
     }
 
-    /// The note of the last [`Self::persist`]. The node starts from there and applies the rest of the log.
+    /// The note of the last [`Self::persist`]. The node starts from there and applies the rest of
+    /// the log.
     fn persisted(&self) -> Option<Bytes> {
         None
     }
 
-    /// Returns whether the [persisted](Self::persist) state may take the place of a snapshot. A scheduled snapshot then copies
-    /// nothing. The node [saves](Self::save) the state only if a follower needs it or an operator asks. The default is false.
+    /// Returns whether the [persisted](Self::persist) state may take the place of a snapshot. A
+    /// scheduled snapshot then copies nothing. The node [saves](Self::save) the state only if a
+    /// follower needs it or an operator asks. The default is false.
     ///
-    /// The database is then this member's only copy of the purged entries. If it is lost, the member needs a leader's snapshot.
+    /// The database is then this member's only copy of the purged entries. If it is lost, the
+    /// member needs a leader's snapshot.
     fn has_light_snapshots(&self) -> bool {
         false
     }
 
-    /// Returns whether followers and backups may read a [view](Self::view) itself, so that a light snapshot never needs a file. The
-    /// node then keeps a view for long, and [saves](Self::save) each part several times. It must get the same bytes each time. A
-    /// [`Self::persist`] that has no effect only delays the purge of the log, and the log waits if it has no room for
-    /// a segment. The default is false.
+    /// Returns whether followers and backups may read a [view](Self::view) itself, so that a light
+    /// snapshot never needs a file. The node then keeps a view for long, and [saves](Self::save)
+    /// each part several times. It must get the same bytes each time. A [`Self::persist`] that has
+    /// no effect only delays the purge of the log, and the log waits if it has no room for a
+    /// segment. The default is false.
     fn streams_snapshots(&self) -> bool {
         false
     }
 
-    /// The command by which this state machine learns of a restore. A handle applies it as `Machine::after_restore` says. The
-    /// default is none.
+    /// The command by which this state machine learns of a restore. A handle applies it as
+    /// `Machine::after_restore` says. The default is none.
     fn after_restore(&self, epoch: &Epoch) -> Option<Bytes> {
         let _ = epoch;
         None
     }
 
-    /// Returns whether a snapshot should be taken ahead of the schedule, for example because [`Self::persist`] would free much
-    /// space. The node asks after each entry. The default is false.
+    /// Returns whether a snapshot should be taken ahead of the schedule, for example because
+    /// [`Self::persist`] would free much space. The node asks after each entry. The default is
+    /// false.
     #[inline]
     fn wants_snapshot(&self) -> bool {
         false
     }
 
-    /// The state machine that this one only watches for a simulator. Reads of a handle look at that one.
+    /// The state machine that this one only watches for a simulator. Reads of a handle look at that
+    /// one.
     #[doc(hidden)]
     fn wrapped(&self) -> Option<&erased::AnyMachine> {
         None
@@ -166,8 +181,9 @@ pub struct Applying {
     pub index: LogIndex,
     /// The term of its entry.
     pub term: Term,
-    /// The version that the command was written in, by `Machine::version_of` of its sender. A later release must give the command
-    /// the effect that it had in that version. It is `u32::MAX` for commands of bytes, and by default.
+    /// The version that the command was written in, by `Machine::version_of` of its sender. A later
+    /// release must give the command the effect that it had in that version. It is `u32::MAX` for
+    /// commands of bytes, and by default.
     pub version: u32,
 }
 
@@ -197,7 +213,8 @@ impl Applying {
 pub struct Epoch {
     /// The new cluster. Each restore draws another id.
     pub cluster: ClusterId,
-    /// The time since 1970 on the wall clock of its first member. It tells two restores of one backup apart.
+    /// The time since 1970 on the wall clock of its first member. It tells two restores of one
+    /// backup apart.
     pub began: Duration,
 }
 
@@ -235,7 +252,8 @@ pub enum Outcome {
         session: SessionId,
         /// The command's sequence number.
         sequence: u64,
-        /// The cached answer; `None` if the client had said that it needs it no more, or if the cache had no room for it.
+        /// The cached answer; `None` if the client had said that it needs it no more, or if the
+        /// cache had no room for it.
         output: Option<Bytes>,
     },
     /// The session is unknown or has expired. It is unknown if the command ever took effect.
@@ -277,8 +295,8 @@ impl<S: StateMachine> Applier<S> {
         }
     }
 
-    /// The applier of a [witness](crate::core::witness). It only counts the entries. The state machine stays as it is, and is
-    /// neither asked nor saved.
+    /// The applier of a [witness](crate::core::witness). It only counts the entries. The state
+    /// machine stays as it is, and is neither asked nor saved.
     #[must_use]
     #[doc(hidden)]
     pub fn of_witness(machine: S, limits: &Limits, applied: LogIndex, since: Incarnation) -> Self {
@@ -362,19 +380,22 @@ impl<S: StateMachine> Applier<S> {
         self.sessions.time.now_ns()
     }
 
-    /// Checks the sessions' counts and limits, and that each entry held a command. It takes time for each answer that the
-    /// sessions hold.
+    /// Checks the sessions' counts and limits, and that each entry held a command. It takes time
+    /// for each answer that the sessions hold.
     ///
     /// # Errors
     /// The first difference, in words.
     pub fn audit(&self) -> Result<(), String> {
         if let Some(index) = self.unknown {
-            return Err(format!("found bytes that are no command in entry {index}, expected one from this cluster"));
+            return Err(format!(
+                "found bytes that are no command in entry {index}, expected one from this cluster"
+            ));
         }
         self.sessions.audit()
     }
 
-    /// Like [`Self::apply_entry`], for a caller that does not know the term. The state machine is told term 0.
+    /// Like [`Self::apply_entry`], for a caller that does not know the term. The state machine is
+    /// told term 0.
     #[doc(hidden)]
     pub fn apply(&mut self, index: LogIndex, payload: &Payload) -> Outcome {
         self.apply_entry(LogId { term: Term(0), index }, payload)
@@ -383,13 +404,16 @@ impl<S: StateMachine> Applier<S> {
     /// Applies the next entry.
     ///
     /// # Panics
-    /// If its index does not directly follow [`Self::applied`]: an entry would be skipped or repeated.
+    /// If its index does not directly follow [`Self::applied`]: an entry would be skipped or
+    /// repeated.
     #[doc(hidden)]
     pub fn apply_entry(&mut self, LogId { term, index }: LogId, payload: &Payload) -> Outcome {
         assert_eq!(index, self.applied.next(), "entries are applied one by one, in order");
         self.applied = index;
         match payload {
-            Payload::Command(bytes) if self.witness.is_none() => self.apply_command(Applying::new(index, term), bytes),
+            Payload::Command(bytes) if self.witness.is_none() => {
+                self.apply_command(Applying::new(index, term), bytes)
+            }
             Payload::Command(_) | Payload::Noop | Payload::Configuration(_) => Outcome::Internal,
         }
     }
@@ -419,7 +443,8 @@ impl<S: StateMachine> Applier<S> {
                 self.sessions.pass(index, passed_ns, expiry_ns);
                 Outcome::Internal
             }
-            // Only a faulty or foreign proposer can have written this entry. All replicas ignore it.
+            // Only a faulty or foreign proposer can have written this entry. All replicas ignore
+            // it.
             None => {
                 self.unknown = Some(index);
                 Outcome::Internal

@@ -1,4 +1,5 @@
-//! The behaviour of mutants that let sessions expire wrongly; compiled only with the feature `mutants`.
+//! The behaviour of mutants that let sessions expire wrongly; compiled only with the feature
+//! `mutants`.
 //!
 //! Not here: their catalogue (`sim/docs/mutants.md`).
 
@@ -37,8 +38,13 @@ impl Sessions {
         self.digest ^= self.time.digest();
         let unused_since = self.time.pass(index, passed_ns, expiry_ns);
         self.digest ^= self.time.digest();
-        for session in self.open.values_mut().filter(|session| unused_since.is_some_and(|since| session.last_used <= since)) {
-            self.digest ^= session.answers.drain(..).fold(0, |digests, cached| digests ^ cached.digest);
+        for session in self
+            .open
+            .values_mut()
+            .filter(|session| unused_since.is_some_and(|since| session.last_used <= since))
+        {
+            self.digest ^=
+                session.answers.drain(..).fold(0, |digests, cached| digests ^ cached.digest);
         }
     }
 }

@@ -2,8 +2,9 @@
 //!
 //! Everything here is replicated state: it depends on the log alone, never on a clock.
 //!
-//! Cached answers are bounded in bytes. A dropped answer leaves a short *stand-in* with the same digest. So dropping changes neither
-//! which commands take effect nor any digest, and members of a release without the bound stay in agreement.
+//! Cached answers are bounded in bytes. A dropped answer leaves a short *stand-in* with the same
+//! digest. So dropping changes neither which commands take effect nor any digest, and members of a
+//! release without the bound stay in agreement.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -16,10 +17,12 @@ use crate::hash_encoding::Sink;
 use crate::limit::{Bound, Limit};
 use crate::types::{LogIndex, SessionId};
 
-/// The most bytes of all answers that are longer than a stand-in. The newest answer stays at any length.
+/// The most bytes of all answers that are longer than a stand-in. The newest answer stays at any
+/// length.
 const LONG_BYTES_MAX: usize = 32 << 20;
 
-/// The beginning of a stand-in. A typed client reads it as an answer that is missing, should an older member send it.
+/// The beginning of a stand-in. A typed client reads it as an answer that is missing, should an
+/// older member send it.
 const GONE: &[u8; 32] = b"\x01its answer is no longer cached ";
 const STAND_IN_BYTES: usize = 48;
 
@@ -56,7 +59,8 @@ pub(super) struct Session {
 pub(super) struct Cached {
     sequence: u64,
     answer: Bytes,
-    /// Digest of both fields above, kept so that it need not be computed again when the answer is removed.
+    /// Digest of both fields above, kept so that it need not be computed again when the answer is
+    /// removed.
     pub(super) digest: u64,
 }
 
@@ -91,12 +95,21 @@ impl Sessions {
     /// Opens a session. At the limit, the least recently used one is closed.
     pub fn register(&mut self, id: SessionId) {
         if self.open.len() >= self.sessions_max
-            && let Some(idle) = self.open.iter().min_by_key(|(id, session)| (session.last_used, **id)).map(|(id, _)| *id)
+            && let Some(idle) = self
+                .open
+                .iter()
+                .min_by_key(|(id, session)| (session.last_used, **id))
+                .map(|(id, _)| *id)
         {
             self.note(Limit::Sessions);
             self.close(|id, _| id == idle);
         }
-        let mut session = Session { last_used: LogIndex(id.0), first_outstanding: 1, answers: VecDeque::new(), window: 0 };
+        let mut session = Session {
+            last_used: LogIndex(id.0),
+            first_outstanding: 1,
+            answers: VecDeque::new(),
+            window: 0,
+        };
         self.digest ^= session.update_window(id);
         self.open.insert(id, session);
     }
@@ -115,7 +128,10 @@ impl Sessions {
 
     fn close(&mut self, ends: impl Fn(SessionId, LogIndex) -> bool) {
         for (_, session) in self.open.extract_if(.., |id, session| ends(*id, session.last_used)) {
-            self.digest ^= session.answers.iter().fold(session.window, |digests, cached| digests ^ cached.digest);
+            self.digest ^= session
+                .answers
+                .iter()
+                .fold(session.window, |digests, cached| digests ^ cached.digest);
             self.long_bytes -= session.long_bytes();
         }
     }
@@ -135,14 +151,16 @@ impl Sessions {
         (self.time != LogTime::default()).then(|| self.time.save())
     }
 
-    /// Takes the log's time from a part that [`Self::save_time`] has made. Returns `None` if it is malformed.
+    /// Takes the log's time from a part that [`Self::save_time`] has made. Returns `None` if it is
+    /// malformed.
     pub(super) fn restore_time(&mut self, part: &[u8]) -> Option<()> {
         self.time = LogTime::restore(part)?;
         self.digest ^= self.time.digest();
         Some(())
     }
 
-    /// Carries a command out if it is new and caches its answer; forgets the answers that the client no longer needs.
+    /// Carries a command out if it is new and caches its answer; forgets the answers that the
+    /// client no longer needs.
     pub fn admit(
         &mut self,
         index: LogIndex,
@@ -175,7 +193,8 @@ impl Sessions {
             session.answers.insert(at, cached);
         }
         if session.answers.len() > self.answers_max {
-            // The window moves. Commands that fall out of it are refused from now on, and never applied again.
+            // The window moves. Commands that fall out of it are refused from now on, and never
+            // applied again.
             let oldest = session.answers.front().map_or(0, |cached| cached.sequence);
             self.digest ^= session.advance(oldest + 1, &mut self.long_bytes);
             self.digest ^= session.update_window(id);
@@ -187,18 +206,24 @@ impl Sessions {
         Admission::New(answer)
     }
 
-    /// Drops the answers of the least recently used sessions. It frees some more than needed, so that it runs seldom.
+    /// Drops the answers of the least recently used sessions. It frees some more than needed, so
+    /// that it runs seldom.
     #[cold]
     fn drop_answers(&mut self, newest: (SessionId, u64)) {
         let mut sessions = Vec::from_iter(&mut self.open);
         sessions.sort_by_key(|(_, session)| session.last_used);
         for (&id, session) in sessions {
-            for cached in session.answers.iter_mut().filter(|cached| cached.long_bytes() > 0 && (id, cached.sequence) != newest) {
+            for cached in session
+                .answers
+                .iter_mut()
+                .filter(|cached| cached.long_bytes() > 0 && (id, cached.sequence) != newest)
+            {
                 if self.long_bytes <= LONG_BYTES_MAX / 4 * 3 {
                     return;
                 }
                 self.long_bytes -= cached.long_bytes();
-                cached.answer = digest_before_answer(id, cached.sequence).stand_in(GONE, &cached.answer).into();
+                cached.answer =
+                    digest_before_answer(id, cached.sequence).stand_in(GONE, &cached.answer).into();
             }
         }
     }
@@ -209,8 +234,14 @@ impl Sessions {
         }
     }
 
-    /// Adds the sessions from `from` on to a snapshot, about `bytes_max` bytes of them. Returns the first one that is left.
-    pub(super) fn save(&self, from: SessionId, bytes_max: usize, out: &mut Vec<u8>) -> Option<SessionId> {
+    /// Adds the sessions from `from` on to a snapshot, about `bytes_max` bytes of them. Returns the
+    /// first one that is left.
+    pub(super) fn save(
+        &self,
+        from: SessionId,
+        bytes_max: usize,
+        out: &mut Vec<u8>,
+    ) -> Option<SessionId> {
         for (id, session) in self.open.range(from..) {
             if out.len() >= bytes_max {
                 return Some(*id);
@@ -233,7 +264,12 @@ impl Sessions {
         while !part.is_empty() {
             let [id, last_used, first_outstanding, answers] = take_numbers(&mut part)?;
             let id = SessionId(id);
-            let mut session = Session { last_used: LogIndex(last_used), first_outstanding, answers: VecDeque::new(), window: 0 };
+            let mut session = Session {
+                last_used: LogIndex(last_used),
+                first_outstanding,
+                answers: VecDeque::new(),
+                window: 0,
+            };
             for _ in 0..answers {
                 let [sequence, length] = take_numbers(&mut part)?;
                 let (answer, rest) = part.split_at_checked(usize::try_from(length).ok()?)?;
@@ -250,13 +286,15 @@ impl Sessions {
         Some(())
     }
 
-    /// The number of times that each limit has bound since the start. It is not part of the replicated state.
+    /// The number of times that each limit has bound since the start. It is not part of the
+    /// replicated state.
     #[must_use]
     pub const fn bound(&self) -> &Bound {
         &self.bound
     }
 
-    /// The limit that has begun to bind since the last call, if any. A full table stays full, so it is reported once.
+    /// The limit that has begun to bind since the last call, if any. A full table stays full, so it
+    /// is reported once.
     pub const fn take_began(&mut self) -> Option<Limit> {
         self.began.take()
     }
@@ -267,32 +305,47 @@ impl Sessions {
         self.digest
     }
 
-    /// Checks the limits, and compares the digest with what it covers. It takes time for each answer.
+    /// Checks the limits, and compares the digest with what it covers. It takes time for each
+    /// answer.
     pub(super) fn audit(&self) -> Result<(), String> {
         let answers = self.open.values().map(|session| session.answers.len()).max().unwrap_or(0);
         if self.open.len() > self.sessions_max || answers > self.answers_max {
             let (sessions, limits) = (self.open.len(), (self.sessions_max, self.answers_max));
-            return Err(format!("found {sessions} sessions with up to {answers} answers, expected at most {limits:?}"));
+            return Err(format!(
+                "found {sessions} sessions with up to {answers} answers, expected at most \
+                 {limits:?}"
+            ));
         }
         let long_bytes: usize = self.open.values().map(Session::long_bytes).sum();
         if long_bytes != self.long_bytes {
-            return Err(format!("found a count of {} bytes of long answers, expected {long_bytes}", self.long_bytes));
+            return Err(format!(
+                "found a count of {} bytes of long answers, expected {long_bytes}",
+                self.long_bytes
+            ));
         }
         for (id, session) in &self.open {
             let numbers = session.answers.iter().map(|cached| cached.sequence);
             if !std::iter::once(session.first_outstanding).chain(numbers).is_sorted() {
-                return Err(format!("found answers of session {id} that are out of order, or no longer needed"));
+                return Err(format!(
+                    "found answers of session {id} that are out of order, or no longer needed"
+                ));
             }
         }
         let digests = self.open.iter().flat_map(|(id, session)| {
-            let answers = session.answers.iter().map(|cached| digest_of_answer(*id, cached.sequence, &cached.answer));
+            let answers = session
+                .answers
+                .iter()
+                .map(|cached| digest_of_answer(*id, cached.sequence, &cached.answer));
             answers.chain([session.digest_of_window(*id)])
         });
         let digest = digests.fold(self.time.digest(), |all, digest| all ^ digest);
         if digest == self.digest {
             Ok(())
         } else {
-            Err(format!("found the digest {:016x} of the sessions, expected {digest:016x}", self.digest))
+            Err(format!(
+                "found the digest {:016x} of the sessions, expected {digest:016x}",
+                self.digest
+            ))
         }
     }
 }
@@ -300,7 +353,8 @@ impl Sessions {
 impl Cached {
     /// The answer, unless it was dropped.
     fn answer(&self) -> Option<Bytes> {
-        (self.answer.len() != STAND_IN_BYTES || !self.answer.starts_with(GONE)).then(|| self.answer.clone())
+        (self.answer.len() != STAND_IN_BYTES || !self.answer.starts_with(GONE))
+            .then(|| self.answer.clone())
     }
 
     #[inline]
@@ -318,7 +372,9 @@ impl Session {
     fn advance(&mut self, first_outstanding: u64, long_bytes: &mut usize) -> u64 {
         let mut gone = 0;
         self.first_outstanding = self.first_outstanding.max(first_outstanding);
-        while let Some(oldest) = self.answers.pop_front_if(|oldest| oldest.sequence < self.first_outstanding) {
+        while let Some(oldest) =
+            self.answers.pop_front_if(|oldest| oldest.sequence < self.first_outstanding)
+        {
             gone ^= oldest.digest;
             *long_bytes -= oldest.long_bytes();
         }
@@ -329,7 +385,9 @@ impl Session {
     #[inline]
     fn position(&self, sequence: u64) -> Result<usize, usize> {
         match self.answers.back() {
-            Some(last) if sequence <= last.sequence => self.answers.binary_search_by_key(&sequence, |cached| cached.sequence),
+            Some(last) if sequence <= last.sequence => {
+                self.answers.binary_search_by_key(&sequence, |cached| cached.sequence)
+            }
             _ => Err(self.answers.len()),
         }
     }
@@ -389,7 +447,13 @@ mod tests {
         Admission::New(answer(text))
     }
 
-    fn admit(sessions: &mut Sessions, index: u64, id: SessionId, of_client: (u64, u64), text: &'static str) -> Admission {
+    fn admit(
+        sessions: &mut Sessions,
+        index: u64,
+        id: SessionId,
+        of_client: (u64, u64),
+        text: &'static str,
+    ) -> Admission {
         let (sequence, first_outstanding) = of_client;
         sessions.admit(LogIndex(index), id, sequence, first_outstanding, || answer(text))
     }
@@ -398,7 +462,10 @@ mod tests {
     fn a_repetition_gets_the_first_answer_until_the_client_has_it() {
         let mut sessions = sessions(Limits::default());
         assert_eq!(admit(&mut sessions, 2, ME, (1, 1), "one"), new("one"));
-        assert_eq!(admit(&mut sessions, 3, ME, (1, 1), "again"), Admission::Repeated(Some(answer("one"))));
+        assert_eq!(
+            admit(&mut sessions, 3, ME, (1, 1), "again"),
+            Admission::Repeated(Some(answer("one")))
+        );
         assert_eq!(admit(&mut sessions, 4, ME, (2, 2), "two"), new("two"));
         assert_eq!(admit(&mut sessions, 5, ME, (1, 1), "again"), Admission::Repeated(None));
     }
@@ -427,7 +494,10 @@ mod tests {
             assert_eq!(admit(&mut sessions, 1 + sequence, ME, (sequence, 1), "x"), new("x"));
         }
         assert_eq!(admit(&mut sessions, 9, ME, (1, 1), "again"), Admission::Repeated(None));
-        assert_eq!(admit(&mut sessions, 9, ME, (3, 1), "again"), Admission::Repeated(Some(answer("x"))));
+        assert_eq!(
+            admit(&mut sessions, 9, ME, (3, 1), "again"),
+            Admission::Repeated(Some(answer("x")))
+        );
     }
 
     #[test]
@@ -437,7 +507,8 @@ mod tests {
             sessions.save(SessionId(0), usize::MAX, &mut bytes);
             bytes
         };
-        let (long, mut members) = (Bytes::from(vec![7; 5 << 20]), [(); 2].map(|()| Sessions::new(&Limits::default())));
+        let (long, mut members) =
+            (Bytes::from(vec![7; 5 << 20]), [(); 2].map(|()| Sessions::new(&Limits::default())));
         for client in (1..24).step_by(2) {
             for sessions in &mut members {
                 sessions.register(SessionId(client));
@@ -448,12 +519,17 @@ mod tests {
                 members[1].restore(&saved(&members[0])).expect("intact");
             }
         }
-        assert!(saved(&members[0]) == saved(&members[1]) && saved(&members[0]).len() < LONG_BYTES_MAX);
+        assert!(
+            saved(&members[0]) == saved(&members[1]) && saved(&members[0]).len() < LONG_BYTES_MAX
+        );
         assert_eq!(members[0].digest(), members[1].digest());
         for sessions in &mut members {
             assert_eq!(admit(sessions, 30, ME, (2, 1), "again"), Admission::Repeated(None));
             assert_eq!(admit(sessions, 31, ME, (1, 1), "overtaken"), new("overtaken"));
-            assert!(admit(sessions, 32, SessionId(23), (2, 1), "again") == Admission::Repeated(Some(long.clone())));
+            assert!(
+                admit(sessions, 32, SessionId(23), (2, 1), "again")
+                    == Admission::Repeated(Some(long.clone()))
+            );
             assert_eq!(sessions.audit(), Ok(()));
         }
     }

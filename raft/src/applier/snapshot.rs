@@ -1,5 +1,5 @@
-//! The applier's state as the parts of a snapshot: the sessions first, then the state machine, then the digest of both. A witness
-//! has no state, so its snapshot has a mark in the place of both.
+//! The applier's state as the parts of a snapshot: the sessions first, then the state machine, then
+//! the digest of both. A witness has no state, so its snapshot has a mark in the place of both.
 //!
 //! Not here: the file that holds the parts (`store::snapshot`).
 
@@ -126,7 +126,8 @@ pub(crate) enum Next {
 }
 
 impl<S: StateMachine> Saving<S> {
-    /// Begins a snapshot of the present state. Returns `None` if the state machine has no snapshots.
+    /// Begins a snapshot of the present state. Returns `None` if the state machine has no
+    /// snapshots.
     #[must_use]
     pub fn begin(applier: &Applier<S>) -> Option<Self> {
         if let Some(since) = applier.witness {
@@ -156,7 +157,8 @@ impl<S: StateMachine> Saving<S> {
         })
     }
 
-    /// Returns whether the state machine has refused a part, or a part is too long to be read. The parts then end early.
+    /// Returns whether the state machine has refused a part, or a part is too long to be read. The
+    /// parts then end early.
     #[must_use]
     pub const fn has_failed(&self) -> bool {
         matches!(self.next, Next::Failed)
@@ -189,7 +191,11 @@ impl<S: StateMachine> Saving<S> {
                 if part.len() > RECORD_BYTES_MAX { self.fail() } else { short(part) }
             }
             Next::Machine(from) => {
-                let part = self.applier.machine.save(from.as_deref()).filter(|part| part.bytes.len() < RECORD_BYTES_MAX);
+                let part = self
+                    .applier
+                    .machine
+                    .save(from.as_deref())
+                    .filter(|part| part.bytes.len() < RECORD_BYTES_MAX);
                 let Some(Part { bytes, next }) = part else { return self.fail() };
                 self.next = next.map_or(Next::Digest, |next| Next::Machine(Some(next)));
                 Some((vec![MACHINE], bytes))
@@ -208,10 +214,14 @@ pub struct Restoring<S> {
 }
 
 impl<S: StateMachine> Restoring<S> {
-    /// Begins with a state machine that has applied nothing. The snapshot covers all entries up to `index`.
+    /// Begins with a state machine that has applied nothing. The snapshot covers all entries up to
+    /// `index`.
     #[must_use]
     pub fn begin(machine: S, limits: &Limits, index: LogIndex) -> Self {
-        Self { applier: Applier { applied: index, ..Applier::new(machine, limits) }, is_whole: false }
+        Self {
+            applier: Applier { applied: index, ..Applier::new(machine, limits) },
+            is_whole: false,
+        }
     }
 
     /// Takes the next part.
@@ -219,28 +229,45 @@ impl<S: StateMachine> Restoring<S> {
     /// # Errors
     /// If it cannot be read, or the state differs from the one that was saved.
     pub fn take(&mut self, part: &[u8]) -> Result<(), SnapshotFault> {
-        let Some((kind, content)) = part.split_first().filter(|_| !self.is_whole) else { return Err(SnapshotFault::Damaged) };
+        let Some((kind, content)) = part.split_first().filter(|_| !self.is_whole) else {
+            return Err(SnapshotFault::Damaged);
+        };
         match *kind {
             SESSIONS => self.applier.sessions.restore(content).ok_or(SnapshotFault::Damaged),
             TIME => self.applier.sessions.restore_time(content).ok_or(SnapshotFault::Damaged),
             WITNESS => {
-                self.applier.witness =
-                    Some(Incarnation(content.try_into().map(u32::from_le_bytes).or(Err(SnapshotFault::Damaged))?));
+                self.applier.witness = Some(Incarnation(
+                    content.try_into().map(u32::from_le_bytes).or(Err(SnapshotFault::Damaged))?,
+                ));
                 Ok(())
             }
-            MACHINE => self.applier.machine.restore(content).map_err(|error| SnapshotFault::Refused(error.to_string())),
+            MACHINE => self
+                .applier
+                .machine
+                .restore(content)
+                .map_err(|error| SnapshotFault::Refused(error.to_string())),
             DIGEST => {
-                let (found, expected) = (self.applier.digest(), content.try_into().map(u64::from_le_bytes).ok());
+                let (found, expected) =
+                    (self.applier.digest(), content.try_into().map(u64::from_le_bytes).ok());
                 self.is_whole = expected == Some(found);
-                if self.is_whole { Ok(()) } else { Err(other_state(found, expected.unwrap_or_default())) }
+                if self.is_whole {
+                    Ok(())
+                } else {
+                    Err(other_state(found, expected.unwrap_or_default()))
+                }
             }
             _ => Err(SnapshotFault::Damaged),
         }
     }
 
-    /// Skips the parts after `taken` that the state machine does not need. Returns their lengths, each with the byte of its kind.
+    /// Skips the parts after `taken` that the state machine does not need. Returns their lengths,
+    /// each with the byte of its kind.
     pub(crate) fn skip_after(&mut self, taken: &[u8]) -> impl Iterator<Item = u64> {
-        let skipped = if taken.first() == Some(&MACHINE) { self.applier.machine.skip_parts() } else { Vec::new() };
+        let skipped = if taken.first() == Some(&MACHINE) {
+            self.applier.machine.skip_parts()
+        } else {
+            Vec::new()
+        };
         skipped.into_iter().map(|bytes| bytes.saturating_add(1))
     }
 
@@ -260,7 +287,9 @@ impl<S: StateMachine> Restoring<S> {
 }
 
 fn other_state(found: u64, expected: u64) -> SnapshotFault {
-    SnapshotFault::Refused(format!("found a restored state with the digest {found:016x}, expected {expected:016x}"))
+    SnapshotFault::Refused(format!(
+        "found a restored state with the digest {found:016x}, expected {expected:016x}"
+    ))
 }
 
 #[cfg(test)]
@@ -283,7 +312,12 @@ mod tests {
             for sequence in 1..=keys {
                 let key = Bytes::copy_from_slice(&sequence.to_le_bytes());
                 let command = Operation::Append { key, value: vec![7; 400].into() }.encode();
-                apply(Command::Session { session, sequence, first_outstanding: sequence.saturating_sub(2), command });
+                apply(Command::Session {
+                    session,
+                    sequence,
+                    first_outstanding: sequence.saturating_sub(2),
+                    command,
+                });
             }
             if keys > 0 {
                 apply(Command::Time { passed_ns: keys, expiry_ns: 4 * keys });
@@ -312,8 +346,12 @@ mod tests {
             assert_eq!(restored.digest(), saved.digest());
             assert_eq!(restored.audit(), Ok(()));
             assert!(keys < 300 || parts.len() > 4, "a large state has several parts");
-            let repeated =
-                Command::Session { session: SessionId(1), sequence: keys, first_outstanding: 1, command: Bytes::new() };
+            let repeated = Command::Session {
+                session: SessionId(1),
+                sequence: keys,
+                first_outstanding: 1,
+                command: Bytes::new(),
+            };
             let repeated = Payload::Command(repeated.encode());
             let next = saved.applied().next();
             assert_eq!(restored.apply(next, &repeated), saved.apply(next, &repeated));
@@ -325,7 +363,12 @@ mod tests {
         let saved = applier(300);
         let parts = parts(&saved);
         for gone in 0..parts.len() {
-            let rest: Vec<_> = parts.iter().enumerate().filter(|(at, _)| *at != gone).map(|(_, part)| part.clone()).collect();
+            let rest: Vec<_> = parts
+                .iter()
+                .enumerate()
+                .filter(|(at, _)| *at != gone)
+                .map(|(_, part)| part.clone())
+                .collect();
             assert!(restore(&rest, saved.applied()).is_err(), "without part {gone}");
         }
         let twice = [&parts[..], &parts[parts.len() - 1..]].concat();

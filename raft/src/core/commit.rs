@@ -24,21 +24,37 @@ impl Core {
     /// The last index that is durable on a quorum, or the commit index if there is no later one.
     fn replicated(&self, leader: &Leader) -> LogIndex {
         let me = self.config.me.node;
-        mutant!(self.config, HalfCommits | LeaderCountsUnsynced | LearnersCommit | RemovedLeaderCounts, {
-            if let Some(replicated) = self.wrongly_replicated(leader).or_else(|| self.replicated_with_strangers(leader)) {
-                return replicated;
+        mutant!(
+            self.config,
+            HalfCommits | LeaderCountsUnsynced | LearnersCommit | RemovedLeaderCounts,
+            {
+                if let Some(replicated) = self
+                    .wrongly_replicated(leader)
+                    .or_else(|| self.replicated_with_strangers(leader))
+                {
+                    return replicated;
+                }
             }
-        });
-        // Only one acknowledgement of an entry completes the quorum. This cheap count rules out the others.
+        );
+        // Only one acknowledgement of an entry completes the quorum. This cheap count rules out the
+        // others.
         let is_beyond = |index: LogIndex| usize::from(index > self.commit);
-        let beyond: usize = leader.followers.iter().map(|(_, progress)| is_beyond(progress.matched)).sum();
-        if beyond + is_beyond(self.io.log.index) < quorum::majority(self.membership().voters().len()) {
+        let beyond: usize =
+            leader.followers.iter().map(|(_, progress)| is_beyond(progress.matched)).sum();
+        if beyond + is_beyond(self.io.log.index)
+            < quorum::majority(self.membership().voters().len())
+        {
             return self.commit;
         }
         let reached = |node| {
-            if node == me { self.io.log.index.0 } else { leader.progress(node).map_or(0, |progress| progress.matched.0) }
+            if node == me {
+                self.io.log.index.0
+            } else {
+                leader.progress(node).map_or(0, |progress| progress.matched.0)
+            }
         };
-        quorum::reached_beyond(self.membership(), self.commit.0, reached).map_or(self.commit, LogIndex)
+        quorum::reached_beyond(self.membership(), self.commit.0, reached)
+            .map_or(self.commit, LogIndex)
     }
 
     /// Entries of earlier terms are never committed by counting replicas, because a later
@@ -51,17 +67,24 @@ impl Core {
 
     /// Total length of the payloads after the commit index. It takes time for each of them.
     pub(crate) fn uncommitted_bytes(&self) -> u64 {
-        (self.commit.0 + 1..=self.log.last().index.0).map(|index| self.log.payload_bytes(LogIndex(index))).sum()
+        (self.commit.0 + 1..=self.log.last().index.0)
+            .map(|index| self.log.payload_bytes(LogIndex(index)))
+            .sum()
     }
 
-    /// Notes the payload bytes that are committed and not applied. A leader admits fewer commands meanwhile.
+    /// Notes the payload bytes that are committed and not applied. A leader admits fewer commands
+    /// meanwhile.
     pub const fn note_unapplied(&mut self, bytes: u64) {
         self.unapplied_bytes = bytes;
     }
 
     /// Raises the commit index; never lowers it, and never past the log's end.
     pub(super) fn commit_to(&mut self, index: LogIndex, out: &mut impl Output) {
-        assert!(index <= self.log.last().index, "commit {index} is in the log, which ends at {}", self.log.last());
+        assert!(
+            index <= self.log.last().index,
+            "commit {index} is in the log, which ends at {}",
+            self.log.last()
+        );
         mutant!(self.config, CommitGoesBack, {
             if index < self.commit {
                 self.commit = index;

@@ -1,9 +1,9 @@
 //! Elections (paper, §5.2 and §5.4.1): campaigning, voting, counting, taking over.
 //!
-//! A vote must survive a crash. So a candidate asks for votes when its vote for itself is durable, and a voter answers
-//! when its grant is durable.
-//! Not here: the time to campaign and the pre-vote ([`super::pre_vote`]), requests that a voter ignores
-//! ([`super::stickiness`]), the work of the new leader ([`super::replication`]).
+//! A vote must survive a crash. So a candidate asks for votes when its vote for itself is durable,
+//! and a voter answers when its grant is durable.
+//! Not here: the time to campaign and the pre-vote ([`super::pre_vote`]), requests that a voter
+//! ignores ([`super::stickiness`]), the work of the new leader ([`super::replication`]).
 
 use super::lease::Lease;
 use super::progress::Progress;
@@ -15,7 +15,8 @@ use crate::observation::{Observation, RoleKind};
 use crate::types::{IoId, LocalTime, LogId, NodeId};
 
 impl Core {
-    /// Starts an election in the next term. Voters that still hear a leader take part only if it `is_transfer` over.
+    /// Starts an election in the next term. Voters that still hear a leader take part only if it
+    /// `is_transfer` over.
     pub(super) fn campaign(&mut self, now: LocalTime, is_transfer: bool, out: &mut impl Output) {
         let election_at = self.draw_election_deadline(now);
         let me = self.config.me.node;
@@ -23,12 +24,18 @@ impl Core {
         self.hard = HardState { term, vote: Some(me) };
         self.hard_changed = false;
         let own_vote = self.persist(Persist::HardState(self.hard), out);
-        self.role = Role::Candidate(Candidate { granted: Vec::new(), own_vote, lacking: Default::default(), election_at });
+        self.role = Role::Candidate(Candidate {
+            granted: Vec::new(),
+            own_vote,
+            lacking: Default::default(),
+            election_at,
+        });
         self.observe_role(RoleKind::Candidate, out);
         out.push(Effect::Observe(Observation::Voted { term, candidate: me }));
         mutant!(self.config, VoteBeforeFsync, own_vote = IoId::NOTHING);
         let last = self.log.last();
-        let request = if is_transfer { Body::RequestHandedVote { last } } else { Body::RequestVote { last } };
+        let request =
+            if is_transfer { Body::RequestHandedVote { last } } else { Body::RequestVote { last } };
         self.ask_voters(&request, own_vote, out);
     }
 
@@ -43,17 +50,31 @@ impl Core {
 
     /// Decides about a vote in the present term; the candidate's term has been adopted.
     #[cold]
-    pub(super) fn on_request_vote(&mut self, now: LocalTime, asked: Envelope, last: LogId, out: &mut impl Output) {
+    pub(super) fn on_request_vote(
+        &mut self,
+        now: LocalTime,
+        asked: Envelope,
+        last: LogId,
+        out: &mut impl Output,
+    ) {
         let candidate = asked.from.node;
         let free = self.hard.vote.is_none_or(|vote| vote == candidate);
         let seeks_votes_itself = matches!(self.role, Role::Candidate(_) | Role::Leader(_));
-        let granted = free && !seeks_votes_itself && self.is_up_to_date(last) && self.may_vote_as(asked.to.incarnation);
-        mutant!(self.config, OnlyKnownVotersVote, granted = granted && self.knows_voters(candidate));
+        let granted = free
+            && !seeks_votes_itself
+            && self.is_up_to_date(last)
+            && self.may_vote_as(asked.to.incarnation);
+        mutant!(
+            self.config,
+            OnlyKnownVotersVote,
+            granted = granted && self.knows_voters(candidate)
+        );
         if !granted {
             self.answer(asked, Body::Vote { granted }, IoId::NOTHING, out);
             return;
         }
-        // A pre-candidate has not promised its vote yet, so it gives up its own attempt and grants this one.
+        // A pre-candidate has not promised its vote yet, so it gives up its own attempt and grants
+        // this one.
         if matches!(self.role, Role::PreCandidate(_)) {
             self.become_follower(now, None, out);
         }
@@ -86,7 +107,13 @@ impl Core {
     }
 
     #[cold]
-    pub(super) fn on_vote(&mut self, now: LocalTime, from: NodeId, granted: bool, out: &mut impl Output) {
+    pub(super) fn on_vote(
+        &mut self,
+        now: LocalTime,
+        from: NodeId,
+        granted: bool,
+        out: &mut impl Output,
+    ) {
         if granted {
             self.collect_vote(now, from, out);
         }
@@ -128,7 +155,10 @@ impl Core {
 
     /// Returns whether a quorum has voted for this candidate.
     pub(super) fn is_elected(&self) -> bool {
-        matches!(&self.role, Role::Candidate(candidate) if quorum::elects(self.membership(), &candidate.granted))
+        matches!(
+            &self.role,
+            Role::Candidate(candidate) if quorum::elects(self.membership(), &candidate.granted)
+        )
     }
 
     fn become_leader(&mut self, now: LocalTime, out: &mut impl Output) {
@@ -151,7 +181,8 @@ impl Core {
         self.asked.questions.clear();
         self.members.look_again();
         self.observe_role(RoleKind::Leader, out);
-        // The no-op makes all earlier entries committable (paper, §8) and announces the leader to everybody.
+        // The no-op makes all earlier entries committable (paper, §8) and announces the leader to
+        // everybody.
         if !self.is_witness() {
             self.append_as_leader(std::iter::once(Payload::Noop), out);
         }

@@ -1,13 +1,16 @@
 //! Payloads that are not in memory: evicting them, and reading them back from the store.
 //!
-//! Payloads in memory are bounded by `limits.log_cache_bytes_max`. Those that are not durable yet come on top: about
-//! twice `uncommitted_bytes_max` at a leader, and its appends in flight at a follower. A follower that is far behind needs old
-//! payloads again, and so does a node that has just started. They are read back from the store, as many at a time as the
-//! store has in one piece.
+//! Payloads in memory are bounded by `limits.log_cache_bytes_max`. Those that are not durable yet
+//! come on top: about twice `uncommitted_bytes_max` at a leader, and its appends in flight at a
+//! follower. A follower that is far behind needs old payloads again, and so does a node that has
+//! just started. They are read back from the store, as many at a time as the store has in one
+//! piece.
 //!
-//! Code that finds a payload missing requests it and continues with other work. The core does not remember the request. When payloads
-//! arrive, all such code tries again, and requests the ones that are still missing.
-//! Not here: the payloads in memory ([`crate::log_view`]); applying entries, which makes requests of its own ([`crate::node`]).
+//! Code that finds a payload missing requests it and continues with other work. The core does not
+//! remember the request. When payloads arrive, all such code tries again, and requests the ones
+//! that are still missing.
+//! Not here: the payloads in memory ([`crate::log_view`]); applying entries, which makes requests
+//! of its own ([`crate::node`]).
 
 use super::role::Role;
 use super::{Core, Effect, Output};
@@ -18,8 +21,8 @@ use crate::types::{LocalTime, LogIndex};
 
 #[doc(hidden)]
 impl Core {
-    /// Evicts payloads beyond the limit, as far as they can be read back. Called after each input, when the new
-    /// payloads have been used.
+    /// Evicts payloads beyond the limit, as far as they can be read back. Called after each input,
+    /// when the new payloads have been used.
     #[inline]
     pub fn evict(&mut self, out: &mut impl Output) {
         let bytes_max = self.config.limits.log_cache_bytes_max;
@@ -40,9 +43,17 @@ impl Core {
 
     /// Handles entries that were read back. The log may have changed in the meantime.
     #[cold]
-    pub(super) fn on_fetched(&mut self, now: LocalTime, entries: Vec<StoredEntry>, out: &mut impl Output) {
+    pub(super) fn on_fetched(
+        &mut self,
+        now: LocalTime,
+        entries: Vec<StoredEntry>,
+        out: &mut impl Output,
+    ) {
         if let (Some(first), Some(last)) = (entries.first(), entries.last()) {
-            out.push(Effect::Observe(Observation::Fetched { first: first.id.index, last: last.id.index }));
+            out.push(Effect::Observe(Observation::Fetched {
+                first: first.id.index,
+                last: last.id.index,
+            }));
         }
         if self.log.is_damaged() {
             self.note_damage(&entries, out);

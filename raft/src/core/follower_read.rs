@@ -1,5 +1,6 @@
-//! Linearizable reads at followers (thesis, §6.4). The follower asks its leader for the *read index*, applies its log up to there,
-//! and answers itself. So readers can be spread over all members.
+//! Linearizable reads at followers (thesis, §6.4). The follower asks its leader for the *read
+//! index*, applies its log up to there, and answers itself. So readers can be spread over all
+//! members.
 //!
 //! ```text
 //!  follower                                    leader
@@ -8,11 +9,13 @@
 //!    | applies 1,204, answers the readers of question 7
 //! ```
 //!
-//! Readers that come while a question is in flight share the next one. A question is repeated if it has no answer when the leader is
-//! heard again after a heartbeat interval. Each question has its own number, which begins with the number of the boot. So an answer
-//! never serves readers that came after the question.
+//! Readers that come while a question is in flight share the next one. A question is repeated if it
+//! has no answer when the leader is heard again after a heartbeat interval. Each question has its
+//! own number, which begins with the number of the boot. So an answer never serves readers that
+//! came after the question.
 //!
-//! Another leader may have other entries at the same index. So readers are refused when the leadership that they asked is over.
+//! Another leader may have other entries at the same index. So readers are refused when the
+//! leadership that they asked is over.
 //! Not here: the round ([`super::read`]); waiting until the index is applied ([`crate::node`]).
 
 use std::collections::VecDeque;
@@ -39,7 +42,8 @@ pub(super) struct Asked {
     reads: Vec<RequestId>,
     /// Reads that came later. They need another question.
     next: Vec<RequestId>,
-    /// Questions of followers that wait for a round of this leadership, in the order of their rounds.
+    /// Questions of followers that wait for a round of this leadership, in the order of their
+    /// rounds.
     pub(super) questions: VecDeque<Question>,
 }
 
@@ -69,14 +73,24 @@ impl Asked {
 
 impl Core {
     /// Serves a read at this node, whatever its role is.
-    pub(super) fn on_follower_read(&mut self, now: LocalTime, ticket: RequestId, out: &mut impl Output) {
+    pub(super) fn on_follower_read(
+        &mut self,
+        now: LocalTime,
+        ticket: RequestId,
+        out: &mut impl Output,
+    ) {
         let leader = self.leader().filter(|leader| *leader != self.config.me.node);
         let Some(leader) = leader else { return self.on_read(now, ticket, out) };
         if self.disk_is_stalled(now) {
             // The leader will stop sending entries, so the read might wait for ever.
-            return out.push(Effect::Refused { ticket, why: RequestError::NotLeader { leader: Some(leader) } });
+            return out.push(Effect::Refused {
+                ticket,
+                why: RequestError::NotLeader { leader: Some(leader) },
+            });
         }
-        if self.asked.reads.len() + self.asked.next.len() >= self.config.limits.pending_reads_max as usize {
+        if self.asked.reads.len() + self.asked.next.len()
+            >= self.config.limits.pending_reads_max as usize
+        {
             self.note_bound(Limit::PendingReads, out);
             out.push(Effect::Observe(Observation::Busy));
             out.push(Effect::Refused { ticket, why: RequestError::Busy });
@@ -99,11 +113,24 @@ impl Core {
 
     fn send_question(&mut self, now: LocalTime, leader: NodeId, out: &mut impl Output) {
         self.asked.at = now;
-        self.send(leader, 0, 0, Body::RequestReadIndex { number: self.asked.number }, IoId::NOTHING, out);
+        self.send(
+            leader,
+            0,
+            0,
+            Body::RequestReadIndex { number: self.asked.number },
+            IoId::NOTHING,
+            out,
+        );
     }
 
-    /// Repeats a question that may be lost. The leader has just been heard. The reads of another leadership are refused instead.
-    pub(super) fn repeat_question(&mut self, now: LocalTime, leader: NodeId, out: &mut impl Output) {
+    /// Repeats a question that may be lost. The leader has just been heard. The reads of another
+    /// leadership are refused instead.
+    pub(super) fn repeat_question(
+        &mut self,
+        now: LocalTime,
+        leader: NodeId,
+        out: &mut impl Output,
+    ) {
         let is_open = !self.asked.reads.is_empty() && self.asked.of == (self.hard.term, leader);
         if is_open && !self.asked.at.is_within_ns(self.config.timing.heartbeat_interval_ns, now) {
             self.send_question(now, leader, out);
@@ -111,9 +138,17 @@ impl Core {
     }
 
     /// The leader's side.
-    pub(super) fn on_request_read_index(&mut self, now: LocalTime, asked: Envelope, number: u64, out: &mut impl Output) {
+    pub(super) fn on_request_read_index(
+        &mut self,
+        now: LocalTime,
+        asked: Envelope,
+        number: u64,
+        out: &mut impl Output,
+    ) {
         if self.is_witness() {
-            return; // It commits nothing, and counts its time in office by rounds. The reads wait for its successor.
+            // It commits nothing, and counts its time in office by rounds. The reads wait for its
+            // successor.
+            return;
         }
         let Role::Leader(leader) = &mut self.role else { return };
         if self.asked.questions.len() >= self.config.limits.pending_reads_max as usize {
@@ -130,14 +165,22 @@ impl Core {
 
     /// Answers the followers whose round a quorum has confirmed.
     pub(super) fn answer_questions(&mut self, confirmed: u64, out: &mut impl Output) {
-        while let Some(question) = self.asked.questions.pop_front_if(|question| question.round <= confirmed) {
+        while let Some(question) =
+            self.asked.questions.pop_front_if(|question| question.round <= confirmed)
+        {
             let Question { asked, number, index, .. } = question;
             self.answer(asked, Body::ReadIndex { number, index }, IoId::NOTHING, out);
         }
     }
 
     /// The follower's side.
-    pub(super) fn on_read_index(&mut self, now: LocalTime, number: u64, index: LogIndex, out: &mut impl Output) {
+    pub(super) fn on_read_index(
+        &mut self,
+        now: LocalTime,
+        number: u64,
+        index: LogIndex,
+        out: &mut impl Output,
+    ) {
         if number != self.asked.number {
             return;
         }
@@ -164,7 +207,8 @@ impl Core {
     fn refuse_reads_unless_led(&mut self, out: &mut impl Output) {
         let leader = self.leader();
         if Some(self.asked.of) != leader.map(|leader| (self.hard.term, leader)) {
-            for ticket in take(&mut self.asked.reads).into_iter().chain(take(&mut self.asked.next)) {
+            for ticket in take(&mut self.asked.reads).into_iter().chain(take(&mut self.asked.next))
+            {
                 out.push(Effect::Refused { ticket, why: RequestError::NotLeader { leader } });
             }
         }

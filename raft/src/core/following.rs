@@ -1,7 +1,7 @@
 //! Log replication (paper, §5.3), the follower's side: accepting a leader and its appends.
 //!
-//! Entries that are already in the log stay, and conflicting ones are replaced. Only entries that were compared with
-//! the leader's log are acknowledged.
+//! Entries that are already in the log stay, and conflicting ones are replaced. Only entries that
+//! were compared with the leader's log are acknowledged.
 //! Not here: the leader's side ([`super::replication`]).
 
 use super::replication::refuse;
@@ -54,12 +54,16 @@ impl Core {
             if self.is_reported(asked.session, prev.index) {
                 return;
             }
-            let hint = self.log.last_not_above(LogId { term: prev.term, index: prev.index.min(self.log.last().index) });
+            let hint = self.log.last_not_above(LogId {
+                term: prev.term,
+                index: prev.index.min(self.log.last().index),
+            });
             self.answer(asked, Body::Rejected { prev: prev.index, hint }, IoId::NOTHING, out);
             return;
         }
-        // A new term is written before its entries, and the answer waits for both. A node that kept the entries but forgot the
-        // term would follow an older leader. That leader could replace entries that this acknowledgement helped to commit.
+        // A new term is written before its entries, and the answer waits for both. A node that kept
+        // the entries but forgot the term would follow an older leader. That leader could replace
+        // entries that this acknowledgement helped to commit.
         self.persist_hard_state_if_changed(out);
         #[cfg(feature = "mutants")]
         let before = self.everything_so_far();
@@ -71,11 +75,16 @@ impl Core {
         }
         self.follow_commit(commit, end, out);
         let after = self.everything_so_far();
-        mutant!(self.config, DuplicateAckBeforeFsync, after = if after == before { IoId::NOTHING } else { after });
+        mutant!(
+            self.config,
+            DuplicateAckBeforeFsync,
+            after = if after == before { IoId::NOTHING } else { after }
+        );
         self.answer(asked, Body::Appended { matched: self.vouched(end) }, after, out);
     }
 
-    /// Leaves out entries that this node has purged. They are committed, so the leader has the same ones.
+    /// Leaves out entries that this node has purged. They are committed, so the leader has the same
+    /// ones.
     fn without_purged(&self, prev: LogId, entries: Entries) -> (LogId, Entries) {
         let head = self.log.head();
         if prev.index >= head.index {
@@ -89,13 +98,15 @@ impl Core {
     fn is_reported(&mut self, session: u32, prev: LogIndex) -> bool {
         let is_missing = prev > self.log.last().index;
         match &mut self.role {
-            Role::Follower(follower) if is_missing => !Gap::must_be_told(&mut follower.gap, session, prev),
+            Role::Follower(follower) if is_missing => {
+                !Gap::must_be_told(&mut follower.gap, session, prev)
+            }
             _ => false,
         }
     }
 
-    /// Adds new entries and replaces conflicting ones. Entries that are already there stay, because a late and shorter
-    /// append must not erase the entries after it.
+    /// Adds new entries and replaces conflicting ones. Entries that are already there stay, because
+    /// a late and shorter append must not erase the entries after it.
     fn take_entries(&mut self, entries: Entries, out: &mut impl Output) {
         mutant!(self.config, TruncateWithoutConflict, {
             if let Some(first) = entries.first() {
@@ -112,7 +123,10 @@ impl Core {
         };
         let last = self.log.last().index;
         if first.id.index <= last {
-            assert!(first.id.index > self.commit, "what contradicts the committed has been refused");
+            assert!(
+                first.id.index > self.commit,
+                "what contradicts the committed has been refused"
+            );
             self.note_conflict(first.id.index, out);
             self.truncate(first.id.index.prev(), out);
         }
@@ -126,7 +140,8 @@ impl Core {
         self.members.truncate(last);
         mutant!(self.config, StalePayloads, self.remember_after(last));
         self.log.truncate(last);
-        // Pending writes may have covered entries that are now removed. They prove only that the rest of the log is durable.
+        // Pending writes may have covered entries that are now removed. They prove only that the
+        // rest of the log is durable.
         let end = self.log.last();
         for (_, mark) in &mut self.io.marks {
             *mark = if mark.index > last { end } else { *mark };
@@ -134,7 +149,8 @@ impl Core {
         if self.io.log.index > last {
             self.io.log = end;
         }
-        // Only a faulty leader replaces entries that it has sent itself. Its next heartbeat must not commit the removed ones.
+        // Only a faulty leader replaces entries that it has sent itself. Its next heartbeat must
+        // not commit the removed ones.
         if let Role::Follower(follower) = &mut self.role {
             follower.tail = follower.tail.min(last);
         }
@@ -145,15 +161,15 @@ impl Core {
         self.persist(Persist::Truncate { last }, out);
     }
 
-    /// Commits the entries that the leader has committed, up to the end of this append. Entries after its end may be
-    /// another leader's.
+    /// Commits the entries that the leader has committed, up to the end of this append. Entries
+    /// after its end may be another leader's.
     fn follow_commit(&mut self, commit: LogIndex, covered: LogIndex, out: &mut impl Output) {
         mutant!(self.config, CommitUnmatchedTail, covered = self.log.last().index);
         self.commit_to(commit.min(covered), out);
     }
 
-    /// Takes a heartbeat without answering it. Returns the last entry that is known to be equal to the leader's, or `None` if the
-    /// sender is refused.
+    /// Takes a heartbeat without answering it. Returns the last entry that is known to be equal to
+    /// the leader's, or `None` if the sender is refused.
     pub(super) fn take_heartbeat(
         &mut self,
         now: LocalTime,
@@ -166,10 +182,12 @@ impl Core {
         }
         let (last, term) = (self.log.last(), self.hard.term);
         let Role::Follower(follower) = &mut self.role else { return None };
-        // The leader's word is not enough, because this disk may have lost what it had acknowledged. Only the leader makes entries of
-        // its term, so a log that ends in one is equal to the leader's. Otherwise only its appends of this boot have shown that.
+        // The leader's word is not enough, because this disk may have lost what it had
+        // acknowledged. Only the leader makes entries of its term, so a log that ends in one is
+        // equal to the leader's. Otherwise only its appends of this boot have shown that.
         let equal = if last.term == term { last.index } else { LogIndex(0) };
-        (follower.tail, follower.round) = (follower.tail.max(equal), asked.round.max(follower.round));
+        (follower.tail, follower.round) =
+            (follower.tail.max(equal), asked.round.max(follower.round));
         let tail = follower.tail;
         self.follow_commit(commit, tail, out);
         self.losses.acknowledged = self.losses.acknowledged.max(LogId { term, index: commit });
@@ -179,12 +197,20 @@ impl Core {
         Some(tail)
     }
 
-    pub(super) fn on_heartbeat(&mut self, now: LocalTime, asked: Envelope, commit: LogIndex, out: &mut impl Output) {
+    pub(super) fn on_heartbeat(
+        &mut self,
+        now: LocalTime,
+        asked: Envelope,
+        commit: LogIndex,
+        out: &mut impl Output,
+    ) {
         let Some(tail) = self.take_heartbeat(now, &asked, commit, out) else { return };
-        // A node that forgot this term would follow an older leader, which could replace entries that are durable now.
+        // A node that forgot this term would follow an older leader, which could replace entries
+        // that are durable now.
         let term_is_durable = self.term_is_durable();
         mutant!(self.config, AckBeforeTermFsync, term_is_durable = true);
-        let matched = if term_is_durable { self.vouched(tail.min(self.io.log.index)) } else { LogIndex(0) };
+        let matched =
+            if term_is_durable { self.vouched(tail.min(self.io.log.index)) } else { LogIndex(0) };
         self.answer(asked, Body::HeartbeatAck { tail, matched }, IoId::NOTHING, out);
         self.repeat_question(now, asked.from.node, out);
         if self.log.is_damaged() {

@@ -1,4 +1,5 @@
-//! Leadership transfer (thesis, §3.10), so that a machine can be stopped without an election timeout.
+//! Leadership transfer (thesis, §3.10), so that a machine can be stopped without an election
+//! timeout.
 //!
 //! ```text
 //!  the leader                                        the member that takes over
@@ -8,15 +9,16 @@
 //!                                                      RequestHandedVote ----> all voters
 //! ```
 //!
-//! Clients wait only in the second part, and at most for the longest election timeout. Then the leader takes commands again.
-//! The first part may take all the time that was given, unless the member falls silent or its log does not grow.
+//! Clients wait only in the second part, and at most for the longest election timeout. Then the
+//! leader takes commands again. The first part may take all the time that was given, unless the
+//! member falls silent or its log does not grow.
 //!
-//! Voters ignore other candidates while they hear their leader, but not this one. The exception holds for a single election.
-//! An order that arrives late is worth nothing, because the receiver has heard a newer heartbeat round. So the leader
-//! repeats it until it gives up.
+//! Voters ignore other candidates while they hear their leader, but not this one. The exception
+//! holds for a single election. An order that arrives late is worth nothing, because the receiver
+//! has heard a newer heartbeat round. So the leader repeats it until it gives up.
 //!
-//! A leader that removes itself takes no commands after that entry. So a quorum has its whole log when the entry is committed, and one
-//! of them takes over.
+//! A leader that removes itself takes no commands after that entry. So a quorum has its whole log
+//! when the entry is committed, and one of them takes over.
 //! Not here: the end of the first part (`readiness`), the election ([`super::election`]).
 
 use thiserror::Error;
@@ -33,7 +35,8 @@ use crate::types::{IoId, LocalTime, LogIndex, NodeId};
 pub struct Handover {
     /// The request.
     pub ticket: RequestId,
-    /// The member that takes over. If the request names none, the first one that is ready takes this place.
+    /// The member that takes over. If the request names none, the first one that is ready takes
+    /// this place.
     pub to: NodeId,
     /// The end of the attempt.
     pub until: LocalTime,
@@ -69,7 +72,8 @@ pub enum HandoverError {
     /// Another leadership transfer is in flight.
     #[error("found another leadership transfer in progress, expected its end")]
     UnderWay,
-    /// The member did not take over in time. It may lack entries or not have applied them, or messages get lost.
+    /// The member did not take over in time. It may lack entries or not have applied them, or
+    /// messages get lost.
     #[error("node {0} did not take over in time")]
     TooLate(NodeId),
 }
@@ -89,25 +93,39 @@ impl Core {
         let hint = self.leader();
         let chosen = match &self.role {
             Role::Leader(leader) => self.successor(now, leader, to),
-            _ => return out.push(Effect::Refused { ticket, why: RequestError::NotLeader { leader: hint } }),
+            _ => {
+                return out.push(Effect::Refused {
+                    ticket,
+                    why: RequestError::NotLeader { leader: hint },
+                });
+            }
         };
         match chosen {
             Err(why) => out.push(Effect::NotHandedOver { ticket, why }),
             Ok(best) => {
                 if let Role::Leader(leader) = &mut self.role {
-                    leader.handover = Some(Handover { ticket, to: best, until: now.plus_ns(within_ns) });
+                    leader.handover =
+                        Some(Handover { ticket, to: best, until: now.plus_ns(within_ns) });
                 }
-                self.attempt = Attempt { named: to, began_at: now, advanced_at: now, ..Attempt::default() };
+                self.attempt =
+                    Attempt { named: to, began_at: now, advanced_at: now, ..Attempt::default() };
                 self.continue_transfer(now, out);
             }
         }
     }
 
-    fn successor(&self, now: LocalTime, leader: &Leader, to: Option<NodeId>) -> Result<NodeId, HandoverError> {
+    fn successor(
+        &self,
+        now: LocalTime,
+        leader: &Leader,
+        to: Option<NodeId>,
+    ) -> Result<NodeId, HandoverError> {
         if leader.handover.is_some() {
             return Err(HandoverError::UnderWay);
         }
-        if let Some(node) = to.filter(|node| *node == self.config.me.node || !self.membership().is_voter(*node)) {
+        if let Some(node) =
+            to.filter(|node| *node == self.config.me.node || !self.membership().is_voter(*node))
+        {
             return Err(HandoverError::NoVoter(node));
         }
         if let Some(node) = to.filter(|node| self.membership().is_witness(*node)) {
@@ -116,13 +134,15 @@ impl Core {
         self.candidates(now, to).pop().ok_or(HandoverError::Silent)
     }
 
-    /// The replicas with a vote that answer this leader, or the named one of them. The one that lacks least is the last.
+    /// The replicas with a vote that answer this leader, or the named one of them. The one that
+    /// lacks least is the last.
     pub(super) fn candidates(&self, now: LocalTime, named: Option<NodeId>) -> Vec<NodeId> {
         let Role::Leader(leader) = &self.role else { return Vec::new() };
         let span_ns = self.config.timing.election_timeout_max_ns;
         let voters = leader.followers.iter().filter(|(node, progress)| {
             let is_meant = named.is_none_or(|named| named == *node);
-            let can_lead = self.membership().is_voter(*node) && !self.membership().is_witness(*node);
+            let can_lead =
+                self.membership().is_voter(*node) && !self.membership().is_witness(*node);
             is_meant && can_lead && progress.heard_at.is_within_ns(span_ns, now)
         });
         let mut voters: Vec<_> = voters.map(|(node, progress)| (progress.matched, *node)).collect();
@@ -133,8 +153,11 @@ impl Core {
     /// Returns whether this leader refuses commands, because a successor needs its whole log.
     #[inline]
     pub(super) fn holds_commands_back(&self) -> bool {
-        let hands_over = matches!(&self.role, Role::Leader(Leader { handover: Some(_), .. })) && self.attempt.paused_at.is_some();
-        hands_over || self.is_witness() || self.members.since > self.commit && !self.membership().is_voter(self.config.me.node)
+        let hands_over = matches!(&self.role, Role::Leader(Leader { handover: Some(_), .. }))
+            && self.attempt.paused_at.is_some();
+        hands_over
+            || self.is_witness()
+            || self.members.since > self.commit && !self.membership().is_voter(self.config.me.node)
     }
 
     /// Takes the next step of a leadership transfer, if this node leads.
@@ -150,14 +173,21 @@ impl Core {
     }
 
     #[cold]
-    fn hand_over(&mut self, now: LocalTime, mut handover: Handover, out: &mut impl Output) -> Result<(), HandoverError> {
+    fn hand_over(
+        &mut self,
+        now: LocalTime,
+        mut handover: Handover,
+        out: &mut impl Output,
+    ) -> Result<(), HandoverError> {
         mutant!(self.config, TransferBlocksCommands, {
             if now < handover.until {
                 self.attempt.paused_at = Some(now);
             }
         });
         let span_ns = self.config.timing.election_timeout_max_ns;
-        if now >= handover.until || self.attempt.paused_at.is_some_and(|at| !at.is_within_ns(span_ns, now)) {
+        if now >= handover.until
+            || self.attempt.paused_at.is_some_and(|at| !at.is_within_ns(span_ns, now))
+        {
             return Err(HandoverError::TooLate(handover.to));
         }
         if self.attempt.paused_at.is_none() {
@@ -172,13 +202,21 @@ impl Core {
     }
 
     /// The candidate that is ready, if there is one yet.
-    fn wait_until_ready(&mut self, now: LocalTime, out: &mut impl Output) -> Result<Option<NodeId>, HandoverError> {
+    fn wait_until_ready(
+        &mut self,
+        now: LocalTime,
+        out: &mut impl Output,
+    ) -> Result<Option<NodeId>, HandoverError> {
         let candidates = self.candidates(now, self.attempt.named);
         self.ask_if_ready(now, &candidates, out);
         let best = *candidates.last().ok_or(HandoverError::Silent)?;
         let Role::Leader(leader) = &self.role else { return Ok(None) };
-        let stored = leader.progress(best).map(|progress| (progress.matched, progress.shipment().map_or(0, |(_, bytes)| bytes)));
-        if let Some(stored) = stored.filter(|stored| *stored != self.attempt.stored || self.has_stored_goal(best)) {
+        let stored = leader
+            .progress(best)
+            .map(|progress| (progress.matched, progress.shipment().map_or(0, |(_, bytes)| bytes)));
+        if let Some(stored) =
+            stored.filter(|stored| *stored != self.attempt.stored || self.has_stored_goal(best))
+        {
             (self.attempt.stored, self.attempt.advanced_at) = (stored, now);
         }
         if !self.attempt.advanced_at.is_within_ns(self.config.timing.election_timeout_max_ns, now) {
@@ -213,8 +251,8 @@ impl Core {
         }
     }
 
-    /// Lets a leadership transfer give way to the next request of an operator, if its successor has not caught up in an election
-    /// timeout.
+    /// Lets a leadership transfer give way to the next request of an operator, if its successor has
+    /// not caught up in an election timeout.
     pub(super) fn end_long_wait(&mut self, now: LocalTime, out: &mut impl Output) {
         if let Role::Leader(Leader { handover: Some(handover), .. }) = &self.role
             && self.attempt.paused_at.is_none()
@@ -224,13 +262,17 @@ impl Core {
         }
     }
 
-    /// Tells a member to take over from a leader whose removal is committed. One that is not ready is still better than an election.
+    /// Tells a member to take over from a leader whose removal is committed. One that is not ready
+    /// is still better than an election.
     pub(super) fn transfer_leadership_at_once(&mut self, now: LocalTime, out: &mut impl Output) {
         // Two members with an order would split the votes.
         let has_ordered = matches!(&self.role, Role::Leader(Leader { handover: Some(handover), .. })
             if self.attempt.paused_at.is_some() && self.has_whole_log(handover.to));
         let able = self.candidates(now, None).into_iter().filter(|node| self.has_whole_log(*node));
-        if let Some(to) = able.max_by_key(|node| self.is_ready(*node)).filter(|_| !has_ordered && !self.is_witness()) {
+        if let Some(to) = able
+            .max_by_key(|node| self.is_ready(*node))
+            .filter(|_| !has_ordered && !self.is_witness())
+        {
             self.order_to_take_over(to, out);
         }
     }
@@ -265,7 +307,9 @@ impl Core {
     #[cold]
     fn report_leader(&mut self, now: LocalTime, out: &mut impl Output) {
         let (leader, me) = (self.leader(), self.config.me.node);
-        let Some(Handover { ticket, to, .. }) = self.handed.take_if(|handed| leader.is_some() || now >= handed.until) else {
+        let Some(Handover { ticket, to, .. }) =
+            self.handed.take_if(|handed| leader.is_some() || now >= handed.until)
+        else {
             return;
         };
         out.push(match leader {
@@ -279,7 +323,8 @@ impl Core {
     #[cold]
     pub(super) fn note_successor(&mut self, from: NodeId, out: &mut impl Output) {
         if let Role::Leader(leader) = &mut self.role
-            && let Some(Handover { ticket, to, .. }) = leader.handover.take_if(|handover| handover.to == from)
+            && let Some(Handover { ticket, to, .. }) =
+                leader.handover.take_if(|handover| handover.to == from)
         {
             out.push(Effect::HandedOver { ticket, to });
         }

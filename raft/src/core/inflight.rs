@@ -1,11 +1,13 @@
 //! The appends in flight to one follower: their number and their bytes.
 //!
-//! Two limits apply, because many small appends fill a queue and a few large ones fill memory. The number of appends
-//! never exceeds its limit. The bytes may exceed theirs by one append at most, so that this limit never cuts an append
-//! short. An acknowledgement covers all earlier appends, so appends leave the queue only at its front.
+//! Two limits apply, because many small appends fill a queue and a few large ones fill memory. The
+//! number of appends never exceeds its limit. The bytes may exceed theirs by one append at most, so
+//! that this limit never cuts an append short. An acknowledgement covers all earlier appends, so
+//! appends leave the queue only at its front.
 //!
-//! A *window* fits the stream to its link, which may carry far less than the limits allow. It begins small, and doubles with each
-//! round trip in which it is full. It does not grow while appends queue up on the link. A loss begins a new stream.
+//! A *window* fits the stream to its link, which may carry far less than the limits allow. It
+//! begins small, and doubles with each round trip in which it is full. It does not grow while
+//! appends queue up on the link. A loss begins a new stream.
 //!
 //! Not here: the content of the appends and the reasons to send them ([`super::progress`]).
 
@@ -26,7 +28,8 @@ pub struct Room {
     pub bytes_max: u64,
 }
 
-/// The appends in flight, oldest first. The queue keeps its space, so a steady stream allocates nothing.
+/// The appends in flight, oldest first. The queue keeps its space, so a steady stream allocates
+/// nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Inflight {
     appends: VecDeque<Sent>,
@@ -52,7 +55,10 @@ impl Inflight {
     /// # Panics
     /// If it does not end after all earlier ones: a stream never sends an entry twice.
     pub fn push(&mut self, sent: Sent) {
-        assert!(self.last().is_none_or(|last| last < sent.end), "{sent:?} ends after what is in flight");
+        assert!(
+            self.last().is_none_or(|last| last < sent.end),
+            "{sent:?} ends after what is in flight"
+        );
         self.bytes = self.bytes.saturating_add(sent.bytes);
         self.appends.push_back(sent);
     }
@@ -68,7 +74,8 @@ impl Inflight {
         }
     }
 
-    /// Returns whether the window forbids another append. Like the limit on bytes, it never cuts an append short.
+    /// Returns whether the window forbids another append. Like the limit on bytes, it never cuts an
+    /// append short.
     pub(super) const fn fills_window(&self) -> bool {
         self.bytes >= FIRST_WINDOW_BYTES.saturating_add(self.grown_bytes)
     }
@@ -133,7 +140,9 @@ mod tests {
         fn bound_by(&self, room: Room) -> Option<Limit> {
             let bytes: u64 = self.0.iter().map(|sent| sent.bytes).sum();
             match () {
-                () if self.0.len() as u64 >= u64::from(room.appends_max) => Some(Limit::InflightAppends),
+                () if self.0.len() as u64 >= u64::from(room.appends_max) => {
+                    Some(Limit::InflightAppends)
+                }
                 () if bytes >= room.bytes_max => Some(Limit::InflightBytes),
                 () => None,
             }
@@ -159,9 +168,11 @@ mod tests {
         #[test]
         fn it_equals_its_definition(
             steps in prop::collection::vec(step(), 0..60),
-            room in (1..6u32, 1..120u64).prop_map(|(appends_max, bytes_max)| Room { appends_max, bytes_max }),
+            room in (1..6u32, 1..120u64)
+                .prop_map(|(appends_max, bytes_max)| Room { appends_max, bytes_max }),
         ) {
-            let (mut inflight, mut twin, mut end) = (Inflight::default(), Twin::default(), LogIndex(0));
+            let (mut inflight, mut twin, mut end) =
+                (Inflight::default(), Twin::default(), LogIndex(0));
             for step in steps {
                 match step {
                     Step::Send { entries, bytes } => {
@@ -193,8 +204,15 @@ mod tests {
             inflight.acknowledge(end);
             appends
         };
-        assert_eq!([(); 9].map(|()| round_trip(3, false)), [3; 9], "a window that is never full does not grow");
-        assert_eq!([false, false, true, true, false, false].map(|is| round_trip(99, is)), [4, 8, 16, 16, 16, 32]);
+        assert_eq!(
+            [(); 9].map(|()| round_trip(3, false)),
+            [3; 9],
+            "a window that is never full does not grow"
+        );
+        assert_eq!(
+            [false, false, true, true, false, false].map(|is| round_trip(99, is)),
+            [4, 8, 16, 16, 16, 32]
+        );
     }
 
     /// One append may exceed the limit, but no further one is sent after it.

@@ -1,6 +1,7 @@
 //! The inputs and effects of the core, as values.
 //!
-//! Not here: the handling of inputs ([`super::Core`]); carrying out effects, which is the driver's work.
+//! Not here: the handling of inputs ([`super::Core`]); carrying out effects, which is the driver's
+//! work.
 
 use bytes::Bytes;
 
@@ -40,7 +41,8 @@ pub enum Input {
         /// Identifies the outcome.
         ticket: RequestId,
     },
-    /// A client's request for a linearizable read at this node, whether it leads or not ([`super::follower_read`]).
+    /// A client's request for a linearizable read at this node, whether it leads or not
+    /// ([`super::follower_read`]).
     FollowerRead {
         /// Identifies the outcome.
         ticket: RequestId,
@@ -68,13 +70,14 @@ pub enum Input {
     },
     /// Everything up to this id is durable.
     Durable(IoId),
-    /// Consecutive entries that were read back from the store. They include the requested one, unless it is no longer
-    /// in the log.
+    /// Consecutive entries that were read back from the store. They include the requested one,
+    /// unless it is no longer in the log.
     Fetched(Vec<StoredEntry>),
     /// News about the node's snapshots.
     Snapshot(SnapshotInput),
-    /// The disk failed, and nothing more will become durable in this boot. This is the last input. A leader steps down
-    /// at once, so that its waiting clients get an answer before the node stops.
+    /// The disk failed, and nothing more will become durable in this boot. This is the last input.
+    /// A leader steps down at once, so that its waiting clients get an answer before the node
+    /// stops.
     DiskFailed,
 }
 
@@ -89,8 +92,8 @@ pub struct Proposal {
     pub may_forward: bool,
 }
 
-/// Proposals that arrived together. Each has its own outcome, the same as if they had arrived one by one. The accepted
-/// ones are written and sent together.
+/// Proposals that arrived together. Each has its own outcome, the same as if they had arrived one
+/// by one. The accepted ones are written and sent together.
 #[derive(Clone, Debug)]
 pub enum Proposals {
     /// A single proposal, which needs no allocation.
@@ -133,8 +136,9 @@ pub enum Effect {
         /// The last write that the message depends on; [`IoId::NOTHING`] if there is none.
         after: IoId,
     },
-    /// Read an entry back from the store, with as many later ones as come along. The driver answers with
-    /// [`Input::Fetched`] at some later time. The core may repeat the request until then, but one read is enough.
+    /// Read an entry back from the store, with as many later ones as come along. The driver answers
+    /// with [`Input::Fetched`] at some later time. The core may repeat the request until then, but
+    /// one read is enough.
     Fetch {
         /// The entry, whose payload is not in memory.
         id: LogId,
@@ -160,20 +164,22 @@ pub enum Effect {
         /// The last entry that it covers.
         last: LogId,
     },
-    /// No member supplies a damaged entry. Take a snapshot once the entry is applied, so that it can be purged.
+    /// No member supplies a damaged entry. Take a snapshot once the entry is applied, so that it
+    /// can be purged.
     SnapshotWanted {
         /// The index of the entry.
         covering: LogIndex,
     },
-    /// Write a part of the leader's snapshot. The driver answers with [`SnapshotInput::Written`], or after the last part with
-    /// [`SnapshotInput::Restored`].
+    /// Write a part of the leader's snapshot. The driver answers with [`SnapshotInput::Written`],
+    /// or after the last part with [`SnapshotInput::Restored`].
     KeepPart {
         /// The envelope of the leader's message, for the answer.
         asked: Box<Envelope>,
         /// The part.
         part: Box<SnapshotPart>,
     },
-    /// Write payloads that the disk has lost. The driver answers with [`Input::Fetched`] when they are durable.
+    /// Write payloads that the disk has lost. The driver answers with [`Input::Fetched`] when they
+    /// are durable.
     Mend {
         /// Entries that were damaged on this disk, from another member.
         entries: Vec<Entry>,
@@ -197,7 +203,8 @@ pub enum Effect {
         /// The request.
         ticket: RequestId,
     },
-    /// A proposal was forwarded to the leader, once. Its outcome becomes known when this node applies the command.
+    /// A proposal was forwarded to the leader, once. Its outcome becomes known when this node
+    /// applies the command.
     Forwarded {
         /// The proposal.
         ticket: RequestId,
@@ -244,7 +251,8 @@ const _: () = assert!(size_of::<Effect>() <= 128);
 
 /// Receives the core's effects, in order.
 ///
-/// A vector collects them as values, for tests. A driver that carries out each effect at once saves two moves of every message.
+/// A vector collects them as values, for tests. A driver that carries out each effect at once saves
+/// two moves of every message.
 pub trait Output {
     /// Takes the next effect.
     fn push(&mut self, effect: Effect);
@@ -271,8 +279,8 @@ pub enum RequestError {
     /// The command is larger than the limit.
     #[error("command too large")]
     TooLarge,
-    /// The node leads, hears a leader, started a moment ago, has no vote, has a stalled disk or a damaged log, or is
-    /// still writing its vote for itself.
+    /// The node leads, hears a leader, started a moment ago, has no vote, has a stalled disk or a
+    /// damaged log, or is still writing its vote for itself.
     #[error("may not campaign now")]
     MayNotCampaign,
 }

@@ -1,6 +1,7 @@
 //! The persistent stream: the writes that were handed to the disk, and the durable part of them.
 //!
-//! Each write has a number. A message that promises something persistent names the number that must be durable first.
+//! Each write has a number. A message that promises something persistent names the number that must
+//! be durable first.
 //! Not here: the consequences of a stalled or failed disk ([`super::own_disk`]).
 
 use std::collections::VecDeque;
@@ -17,8 +18,8 @@ pub(super) struct Io {
     /// The latest write of term and vote.
     pub(super) hard: IoId,
     pub(super) durable: IoId,
-    /// The log's end after each pending write that moved it. A completed write proves that the log was durable up to
-    /// that entry. It proves nothing about entries that replaced it later.
+    /// The log's end after each pending write that moved it. A completed write proves that the log
+    /// was durable up to that entry. It proves nothing about entries that replaced it later.
     pub(super) marks: VecDeque<(IoId, LogId)>,
     /// The last entry of the durable log that is also in the log.
     pub(super) log: LogId,
@@ -31,11 +32,19 @@ impl Io {
     /// The state at the start of a boot: nothing was issued, and the recovered log is durable.
     pub(super) const fn new(start: IoId, log: LogId) -> Self {
         let admitted = Admitted { bytes: 0, portions: VecDeque::new(), newest: 0 };
-        Self { last: start, hard: start, durable: start, marks: VecDeque::new(), log, worked_at: LocalTime(0), admitted }
+        Self {
+            last: start,
+            hard: start,
+            durable: start,
+            marks: VecDeque::new(),
+            log,
+            worked_at: LocalTime(0),
+            admitted,
+        }
     }
 
-    /// Admits a command, unless the disk is behind by twice `bytes_max`. Followers can commit without this disk, and its queue
-    /// would fill the memory.
+    /// Admits a command, unless the disk is behind by twice `bytes_max`. Followers can commit
+    /// without this disk, and its queue would fill the memory.
     #[inline]
     pub(super) fn admit(&mut self, bytes: u64, bytes_max: u64) -> bool {
         let Admitted { bytes: all, portions, newest } = &mut self.admitted;
@@ -57,8 +66,8 @@ impl Io {
     }
 }
 
-/// Payload bytes that a leader has admitted, and that may not be durable. They are kept in portions, which costs less than a record
-/// for each write.
+/// Payload bytes that a leader has admitted, and that may not be durable. They are kept in
+/// portions, which costs less than a record for each write.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Admitted {
     bytes: u64,
@@ -72,7 +81,9 @@ struct Admitted {
 const PORTIONS: u64 = 8;
 
 impl Core {
-    #[inline(always)] // Inlined like the whole path to the store's queue, because each caller knows the kind of write.
+    // Inlined like the whole path to the store's queue, because each caller knows the kind of
+    // write.
+    #[inline(always)]
     pub(super) fn persist(&mut self, what: Persist, out: &mut impl Output) -> IoId {
         let id = self.number_write();
         if matches!(what, Persist::HardState(_)) {
@@ -90,7 +101,8 @@ impl Core {
         self.io.last
     }
 
-    /// Persists term and vote if they changed. Each input ends with this, so it happens at most once per input.
+    /// Persists term and vote if they changed. Each input ends with this, so it happens at most
+    /// once per input.
     #[inline]
     pub(super) fn persist_hard_state_if_changed(&mut self, out: &mut impl Output) {
         if self.hard_changed {

@@ -1,14 +1,18 @@
-//! Reads by lease (thesis, §6.4.1): a leader that a quorum has just heard answers without asking again.
+//! Reads by lease (thesis, §6.4.1): a leader that a quorum has just heard answers without asking
+//! again.
 //!
-//! A node that hears a leader grants no other node its vote for the shortest election timeout, whatever term it learns of
-//! meanwhile, and also after a restart ([`super::stickiness`]). So nobody else can lead for that time. The lease counts from
-//! the moment when the leader *sent* the round that the quorum has answered, on the leader's own clock.
+//! A node that hears a leader grants no other node its vote for the shortest election timeout,
+//! whatever term it learns of meanwhile, and also after a restart ([`super::stickiness`]). So
+//! nobody else can lead for that time. The lease counts from the moment when the leader *sent* the
+//! round that the quorum has answered, on the leader's own clock.
 //!
-//! Clocks differ. Each one may be faster or slower than true time by `Config::clock_drift_ppm`, and the lease is shorter by what
-//! two of them can differ. The promise ends with a clock that drifts more, or that stops in a paused virtual machine.
+//! Clocks differ. Each one may be faster or slower than true time by `Config::clock_drift_ppm`, and
+//! the lease is shorter by what two of them can differ. The promise ends with a clock that drifts
+//! more, or that stops in a paused virtual machine.
 //!
-//! A leader that has told a member to take over has no lease for the rest of its term. The order may be slow, and the member obeys
-//! it unless it knows of a later round. It forgets such rounds when it restarts.
+//! A leader that has told a member to take over has no lease for the rest of its term. The order
+//! may be slow, and the member obeys it unless it knows of a later round. It forgets such rounds
+//! when it restarts.
 //! Not here: reads that wait for a round ([`super::read`]).
 
 use std::collections::VecDeque;
@@ -59,7 +63,12 @@ impl Lease {
 
 impl Core {
     /// Answers a read at once if the lease holds, or like any other read.
-    pub(super) fn on_lease_read(&mut self, now: LocalTime, ticket: RequestId, out: &mut impl Output) {
+    pub(super) fn on_lease_read(
+        &mut self,
+        now: LocalTime,
+        ticket: RequestId,
+        out: &mut impl Output,
+    ) {
         match &self.role {
             Role::Leader(leader) if self.has_lease(now, leader) => {
                 out.push(Effect::Observe(Observation::ReadByLease { index: self.commit }));
@@ -74,7 +83,8 @@ impl Core {
         mutant!(
             self.config,
             LeaseDuringTransfer,
-            return self.commit >= leader.term_start && from.is_some_and(|from| from.is_within_ns(self.lease_ns(), now))
+            return self.commit >= leader.term_start
+                && from.is_some_and(|from| from.is_within_ns(self.lease_ns(), now))
         );
         self.commit >= leader.term_start
             && leader.handover.is_none()
@@ -87,7 +97,8 @@ impl Core {
     fn lease_ns(&self) -> u64 {
         let drift = u64::from(self.config.clock_drift_ppm.min(1_000_000));
         mutant!(self.config, LeaseIgnoresDrift, drift = 0);
-        let scaled = u128::from(self.config.timing.election_timeout_min_ns) * u128::from(1_000_000 - drift);
+        let scaled =
+            u128::from(self.config.timing.election_timeout_min_ns) * u128::from(1_000_000 - drift);
         u64::try_from(scaled / u128::from(1_000_000 + drift)).unwrap_or_default()
     }
 }

@@ -1,9 +1,11 @@
 //! The limits on a node that has lost entries, or that must not bootstrap a cluster.
 //!
-//! Raft relies on each voter to remember what it has acknowledged. A drive may lose its last batch nevertheless. As soon as the
-//! node learns of a committed entry that it lacks for such a reason, it votes as if it still had that entry, and it does not
-//! campaign. Each rightful leader has the entry, so this keeps nobody from being elected who may be.
-//! Not here: noticing such a loss (`node/identity`, [`super::following`]); the leader's side ([`super::replication`]).
+//! Raft relies on each voter to remember what it has acknowledged. A drive may lose its last batch
+//! nevertheless. As soon as the node learns of a committed entry that it lacks for such a reason,
+//! it votes as if it still had that entry, and it does not campaign. Each rightful leader has the
+//! entry, so this keeps nobody from being elected who may be.
+//! Not here: noticing such a loss (`node/identity`, [`super::following`]); the leader's side
+//! ([`super::replication`]).
 
 use super::membership::Members;
 use super::role::Role;
@@ -17,7 +19,8 @@ use crate::types::{BootNumber, Incarnation, LocalTime, LogId, LogIndex, NodeId};
 pub(super) struct Losses {
     /// A log that ends before this is not fit to lead.
     floor: LogId,
-    /// The present term, and the last entry that its leader has called both acknowledged and committed.
+    /// The present term, and the last entry that its leader has called both acknowledged and
+    /// committed.
     pub(super) acknowledged: LogId,
     /// True while an empty log must not lead, because other nodes have other first members.
     may_not_bootstrap: bool,
@@ -25,12 +28,14 @@ pub(super) struct Losses {
 
 #[doc(hidden)]
 impl Core {
-    /// Returns whether a log that ends in `last` may lead, for all that this node knows beside its own log.
+    /// Returns whether a log that ends in `last` may lead, for all that this node knows beside its
+    /// own log.
     pub(super) fn is_fit_to_lead(&self, last: LogId) -> bool {
         last >= self.losses.floor && !(self.losses.may_not_bootstrap && last.index == LogIndex(0))
     }
 
-    /// Returns whether this node does not campaign, and refuses candidates with a log like its own, until it has more entries.
+    /// Returns whether this node does not campaign, and refuses candidates with a log like its own,
+    /// until it has more entries.
     #[must_use]
     pub fn awaits_entries(&self) -> bool {
         !self.is_fit_to_lead(self.log.last())
@@ -47,7 +52,10 @@ impl Core {
         let last = self.log.last();
         if last < committed {
             if last >= self.losses.floor {
-                out.push(Effect::Observe(Observation::EntriesLost { last: last.index, had: committed.index }));
+                out.push(Effect::Observe(Observation::EntriesLost {
+                    last: last.index,
+                    had: committed.index,
+                }));
             }
             self.know_committed(committed);
         }
@@ -69,7 +77,12 @@ impl Core {
 
     /// Replaces the first members of a node that has no entry.
     #[cold]
-    pub(crate) fn replace_first_members(&mut self, now: LocalTime, first: &Configuration, out: &mut impl Output) {
+    pub(crate) fn replace_first_members(
+        &mut self,
+        now: LocalTime,
+        first: &Configuration,
+        out: &mut impl Output,
+    ) {
         debug_assert!(self.log.last().index == LogIndex(0), "entries belong to a founding");
         if !matches!(self.role, Role::Follower(_)) {
             self.become_follower(now, None, out);
@@ -90,16 +103,24 @@ impl Core {
         self.config.me.incarnation.max(self.members.incarnation(self.config.me.node))
     }
 
-    /// Returns whether this node may vote as the incarnation that is asked. A voter has the entry that began its incarnation,
-    /// because it had to catch up before it got its vote. A folder without that entry is an earlier one.
+    /// Returns whether this node may vote as the incarnation that is asked. A voter has the entry
+    /// that began its incarnation, because it had to catch up before it got its vote. A folder
+    /// without that entry is an earlier one.
     pub(super) fn may_vote_as(&self, asked: Incarnation) -> bool {
         asked <= self.own_incarnation() || self.log.has_lost_members()
     }
 
-    /// Returns whether the log renews a member, and gives it a later incarnation than `since`. A member that is removed and added
-    /// again gets a later one as well, but it may keep its folder. The first members count only if they are `first_is_true`.
-    pub(crate) fn has_renewed(&self, node: NodeId, since: Incarnation, first_is_true: bool) -> bool {
-        let before = self.members.before.iter().filter(|(index, _)| first_is_true || *index > LogIndex(0));
+    /// Returns whether the log renews a member, and gives it a later incarnation than `since`. A
+    /// member that is removed and added again gets a later one as well, but it may keep its folder.
+    /// The first members count only if they are `first_is_true`.
+    pub(crate) fn has_renewed(
+        &self,
+        node: NodeId,
+        since: Incarnation,
+        first_is_true: bool,
+    ) -> bool {
+        let before =
+            self.members.before.iter().filter(|(index, _)| first_is_true || *index > LogIndex(0));
         let all = before.map(|(_, members)| members).chain([&self.members.current]);
         let renews = |(before, after): (&Configuration, &Configuration)| {
             before.contains(node) && after.incarnation(node) > before.incarnation(node).max(since)

@@ -1,7 +1,7 @@
 //! Membership changes (thesis, chapter 4).
 //!
-//! A configuration is an entry of the log. A node acts by it from the moment when it appends the entry, and by the one before
-//! if the entry is removed again.
+//! A configuration is an entry of the log. A node acts by it from the moment when it appends the
+//! entry, and by the one before if the entry is removed again.
 //!
 //! ```text
 //!  a change --+-- new voters? They join as learners, and catch up --+
@@ -11,14 +11,16 @@
 //!                                                                   +-- several --> both sets of voters together
 //! ```
 //!
-//! Each step waits until the one before is committed, and the first one until the leader has committed an entry of its own
-//! term. A step also waits for the voters that it needs, if they are silent or store nothing (`disk_probe`). A leader that finds both
-//! sets of voters in force leaves them, whoever began the change. A leader that is no voter any more finishes the change and
+//! Each step waits until the one before is committed, and the first one until the leader has
+//! committed an entry of its own term. A step also waits for the voters that it needs, if they are
+//! silent or store nothing (`disk_probe`). A leader that finds both sets of voters in force leaves
+//! them, whoever began the change. A leader that is no voter any more finishes the change and
 //! [hands over](super::handover).
 //!
-//! A removed member gets the log up to the entry that removes it, unless it is silent. It campaigns until it knows that this entry
-//! is committed, because the others may need it until then: nobody else may have the entry. Its own vote does not count. A leader
-//! that it asks for a vote sends it what it has missed.
+//! A removed member gets the log up to the entry that removes it, unless it is silent. It campaigns
+//! until it knows that this entry is committed, because the others may need it until then: nobody
+//! else may have the entry. Its own vote does not count. A leader that it asks for a vote sends it
+//! what it has missed.
 //! Not here: the sets themselves ([`crate::membership`]), quorums of two sets ([`super::quorum`]).
 
 use std::iter::{once, successors};
@@ -98,7 +100,8 @@ impl Members {
     #[inline]
     pub(super) fn is_witness(&self, node: NodeId) -> bool {
         self.current.is_witness(node)
-            || !self.before.is_empty() && self.last_with(node).is_some_and(|members| members.is_witness(node))
+            || !self.before.is_empty()
+                && self.last_with(node).is_some_and(|members| members.is_witness(node))
     }
 
     /// The last known configuration with this member.
@@ -107,7 +110,8 @@ impl Members {
         once(&self.current).chain(before).find(|members| members.contains(node))
     }
 
-    /// Finds the configurations in a log whose payloads have just been read, or were damaged until now.
+    /// Finds the configurations in a log whose payloads have just been read, or were damaged until
+    /// now.
     pub(super) fn look_into(&mut self, log: &LogView) {
         if let Some(first) = take(&mut self.before).into_iter().next() {
             (self.since, self.current) = first;
@@ -134,8 +138,9 @@ impl Members {
         (self.is_settled, self.has_stepped, self.probe) = (false, true, None);
     }
 
-    /// Notes the commit index as the goal of new voters, unless the last one is recent. Under steady writes, a member that is
-    /// further away than the quorum never reaches the present commit index (thesis, §4.2.1).
+    /// Notes the commit index as the goal of new voters, unless the last one is recent. Under
+    /// steady writes, a member that is further away than the quorum never reaches the present
+    /// commit index (thesis, §4.2.1).
     pub(super) const fn renew_goal(&mut self, now: LocalTime, commit: LogIndex, span_ns: u64) {
         if !self.is_settled && !self.goal.1.is_within_ns(span_ns, now) {
             self.goal = (commit, now);
@@ -155,19 +160,23 @@ impl Members {
         }
     }
 
-    /// The first index whose configuration is known. A node forgets those before the state from which it has started.
+    /// The first index whose configuration is known. A node forgets those before the state from
+    /// which it has started.
     pub(super) fn known_from(&self) -> LogIndex {
         self.before.first().map_or(self.since, |(since, _)| *since)
     }
 
     /// The configuration that was in force at an index, which must be [known](Self::known_from).
     fn at(&self, index: LogIndex) -> &Configuration {
-        let before = || self.before.iter().rev().find(|(since, _)| *since <= index).map(|(_, members)| members);
+        let before = || {
+            self.before.iter().rev().find(|(since, _)| *since <= index).map(|(_, members)| members)
+        };
         if self.since <= index { &self.current } else { before().unwrap_or(&self.current) }
     }
 
-    /// Returns whether the node may be needed as a leader: it is a voter, or was one at the last known commit or later. Any of
-    /// these configurations may be the last committed one, because a node that has just started knows only old commits.
+    /// Returns whether the node may be needed as a leader: it is a voter, or was one at the last
+    /// known commit or later. Any of these configurations may be the last committed one, because a
+    /// node that has just started knows only old commits.
     pub(super) fn may_need(&self, node: NodeId, commit: LogIndex) -> bool {
         let ends = self.before.iter().skip(1).map(|(since, _)| *since).chain(once(self.since));
         let mut later = self.before.iter().zip(ends).filter(|(_, end)| *end > commit);
@@ -176,7 +185,8 @@ impl Members {
 
     /// Returns whether a configuration is kept that no entry after `head` needs.
     pub(super) fn keeps_purged(&self, head: LogIndex) -> bool {
-        !self.before.is_empty() && self.before.get(1).map_or(self.since, |(since, _)| *since) <= head
+        !self.before.is_empty()
+            && self.before.get(1).map_or(self.since, |(since, _)| *since) <= head
     }
 
     /// Forgets the configurations that no entry after `through` needs.
@@ -194,7 +204,8 @@ impl Core {
         self.members.at(index)
     }
 
-    /// The members by the log, committed or not, with the index of their entry; 0 if the cluster started with them.
+    /// The members by the log, committed or not, with the index of their entry; 0 if the cluster
+    /// started with them.
     #[must_use]
     pub const fn present_members(&self) -> (LogIndex, &Configuration) {
         (self.members.since, &self.members.current)
@@ -218,9 +229,15 @@ impl Core {
             self.members.before.retain(|(since, _)| *since > last);
             // A node that has lost a newer snapshot has forgotten the changes up to that one.
             let known = self.members.known_from();
-            let between = self.log.iter().take_while(|(id, _)| id.index < known).filter(|(id, _)| id.index > last);
+            let between = self
+                .log
+                .iter()
+                .take_while(|(id, _)| id.index < known)
+                .filter(|(id, _)| id.index > last);
             let changes = between.filter_map(|(id, payload)| match payload {
-                View::Ready(Payload::Configuration(next)) => Some((id.index, Configuration::clone(next))),
+                View::Ready(Payload::Configuration(next)) => {
+                    Some((id.index, Configuration::clone(next)))
+                }
                 _ => None,
             });
             self.members.before.splice(..0, once((last, members.clone())).chain(changes));
@@ -229,12 +246,23 @@ impl Core {
 
     /// Begins a change, or refuses it.
     #[cold]
-    pub(super) fn on_change(&mut self, now: LocalTime, ticket: RequestId, change: &Change, out: &mut impl Output) {
+    pub(super) fn on_change(
+        &mut self,
+        now: LocalTime,
+        ticket: RequestId,
+        change: &Change,
+        out: &mut impl Output,
+    ) {
         self.end_long_wait(now, out);
         let hint = self.leader();
         let planned = match &self.role {
             Role::Leader(leader) => self.plan(now, leader, change),
-            _ => return out.push(Effect::Refused { ticket, why: RequestError::NotLeader { leader: hint } }),
+            _ => {
+                return out.push(Effect::Refused {
+                    ticket,
+                    why: RequestError::NotLeader { leader: hint },
+                });
+            }
         };
         match planned {
             Err(why) => out.push(Effect::ChangeRefused { ticket, why }),
@@ -250,18 +278,31 @@ impl Core {
         }
     }
 
-    fn plan(&self, now: LocalTime, leader: &Leader, change: &Change) -> Result<Configuration, ChangeError> {
+    fn plan(
+        &self,
+        now: LocalTime,
+        leader: &Leader,
+        change: &Change,
+    ) -> Result<Configuration, ChangeError> {
         // A change may ask for the present members, and so take back one that waits.
-        let takes_back = |plan: &Plan| Change { only_if: None, ..change.clone() }.apply_to(&plan.to) != Err(ChangeError::Nothing);
+        let takes_back = |plan: &Plan| {
+            Change { only_if: None, ..change.clone() }.apply_to(&plan.to)
+                != Err(ChangeError::Nothing)
+        };
         let to = match change.apply_to(self.membership()) {
-            Err(ChangeError::Nothing) if leader.plan.as_ref().is_some_and(takes_back) => self.membership().clone(),
+            Err(ChangeError::Nothing) if leader.plan.as_ref().is_some_and(takes_back) => {
+                self.membership().clone()
+            }
             to => to?,
         };
         if change.renewed.contains(&self.config.me.node) {
             return Err(ChangeError::Leads(self.config.me.node));
         }
         mutant!(self.config, OverlappingChanges, return Ok(to));
-        let is_busy = self.membership().is_joint() || leader.handover.is_some() || self.is_witness() || self.is_probing(now);
+        let is_busy = self.membership().is_joint()
+            || leader.handover.is_some()
+            || self.is_witness()
+            || self.is_probing(now);
         if self.members.since > self.commit || is_busy || !self.has_committed(leader) {
             return Err(ChangeError::UnderWay);
         }
@@ -271,8 +312,11 @@ impl Core {
             return Err(ChangeError::Silent(silent));
         }
         // A new leader counts everybody as heard, though its predecessor may be dead.
-        let is_unheard = |node: &&NodeId| leader.progress(**node).is_some_and(|progress| progress.matched == LogIndex(0));
-        let is_unheard = |node: &&NodeId| is_unheard(node) && !mutant!(self.config, ChangeBeforeFirstCommit);
+        let is_unheard = |node: &&NodeId| {
+            leader.progress(**node).is_some_and(|progress| progress.matched == LogIndex(0))
+        };
+        let is_unheard =
+            |node: &&NodeId| is_unheard(node) && !mutant!(self.config, ChangeBeforeFirstCommit);
         for step in self.steps_to(&to) {
             if let Some(silent) = self.blocked_by(&step, is_silent) {
                 return Err(ChangeError::Silent(silent));
@@ -286,7 +330,10 @@ impl Core {
 
     /// The configurations on the way to another one, which is the last of them.
     fn steps_to(&self, to: &Configuration) -> impl Iterator<Item = Configuration> {
-        successors(Some(self.membership().clone()), move |step| (step != to).then(|| step.step_towards(to))).skip(1)
+        successors(Some(self.membership().clone()), move |step| {
+            (step != to).then(|| step.step_towards(to))
+        })
+        .skip(1)
     }
 
     /// Returns whether a follower has not answered for an election timeout.
@@ -295,14 +342,23 @@ impl Core {
         leader.progress(node).is_some_and(|progress| !progress.heard_at.is_within_ns(span_ns, now))
     }
 
-    /// The absent voters, if a step of a change cannot be committed without them. New voters get their vote only when they answer.
-    fn blocked_by(&self, step: &Configuration, is_absent: impl Fn(&&NodeId) -> bool) -> Option<Vec<NodeId>> {
-        let is_missed = |node: &NodeId| step.is_voter(*node) && !self.membership().lacks_voter(*node, step) && is_absent(&node);
-        let (absent, present): (Vec<NodeId>, Vec<NodeId>) = step.members().into_iter().partition(is_missed);
+    /// The absent voters, if a step of a change cannot be committed without them. New voters get
+    /// their vote only when they answer.
+    fn blocked_by(
+        &self,
+        step: &Configuration,
+        is_absent: impl Fn(&&NodeId) -> bool,
+    ) -> Option<Vec<NodeId>> {
+        let is_missed = |node: &NodeId| {
+            step.is_voter(*node) && !self.membership().lacks_voter(*node, step) && is_absent(&node)
+        };
+        let (absent, present): (Vec<NodeId>, Vec<NodeId>) =
+            step.members().into_iter().partition(is_missed);
         (!quorum::elects(step, &present)).then_some(absent)
     }
 
-    /// True if the leader has committed an entry of its own term. Only then it knows of all changes that may be committed.
+    /// True if the leader has committed an entry of its own term. Only then it knows of all changes
+    /// that may be committed.
     fn has_committed(&self, leader: &Leader) -> bool {
         mutant!(self.config, ChangeBeforeFirstCommit, return true);
         self.commit >= leader.term_start
@@ -320,11 +376,15 @@ impl Core {
 
     #[cold]
     fn change_on(&mut self, now: LocalTime, out: &mut impl Output) {
-        // The successor in a leadership transfer needs the whole log, so nothing is added to it. A leader that is removed goes
-        // nevertheless.
-        let is_free =
-            |leader: &Leader| leader.handover.is_none() && !self.is_witness() || !self.membership().is_voter(self.config.me.node);
-        if !matches!(&self.role, Role::Leader(leader) if is_free(leader) && self.has_committed(leader)) {
+        // The successor in a leadership transfer needs the whole log, so nothing is added to it. A
+        // leader that is removed goes nevertheless.
+        let is_free = |leader: &Leader| {
+            leader.handover.is_none() && !self.is_witness()
+                || !self.membership().is_voter(self.config.me.node)
+        };
+        if !matches!(
+            &self.role, Role::Leader(leader) if is_free(leader) && self.has_committed(leader)
+        ) {
             return;
         }
         self.dismiss_removed(now, out);
@@ -336,12 +396,20 @@ impl Core {
             _ if members.is_joint() => Some(members.without_outgoing()),
             Some(Plan { to, .. }) => {
                 let next = members.step_towards(to);
-                let is_absent = |node: &&NodeId| self.is_silent(now, leader, **node) || self.lacks_probe(leader, **node);
+                let is_absent = |node: &&NodeId| {
+                    self.is_silent(now, leader, **node) || self.lacks_probe(leader, **node)
+                };
                 // In an idle cluster, a new voter may have died long after it caught up.
-                let has_caught_up =
-                    |node: &NodeId| leader.progress(*node).is_some_and(|progress| progress.matched >= goal) && !is_absent(&node);
-                let mut promoted = next.voters().iter().filter(|node| **node != self.config.me.node && !members.is_voter(**node));
-                // A voter may have fallen silent since the change began. A step that needs it would stop the cluster.
+                let has_caught_up = |node: &NodeId| {
+                    leader.progress(*node).is_some_and(|progress| progress.matched >= goal)
+                        && !is_absent(&node)
+                };
+                let mut promoted = next
+                    .voters()
+                    .iter()
+                    .filter(|node| **node != self.config.me.node && !members.is_voter(**node));
+                // A voter may have fallen silent since the change began. A step that needs it would
+                // stop the cluster.
                 let missed = match self.members.probe {
                     Some(_) => self.steps_to(to).find_map(|step| self.blocked_by(&step, is_absent)),
                     None => self.blocked_by(&next, is_absent),
@@ -352,7 +420,11 @@ impl Core {
                 if self.needs_probe(now, &next) {
                     return self.begin_probe(now, out);
                 }
-                mutant!(self.config, NoJointConsensus, next = if next == members.towards(to) { to.clone() } else { next });
+                mutant!(
+                    self.config,
+                    NoJointConsensus,
+                    next = if next == members.towards(to) { to.clone() } else { next }
+                );
                 Some(next)
             }
             None if mutant!(self.config, RemovedLeaderStays) => None,
@@ -365,31 +437,46 @@ impl Core {
         }
     }
 
-    /// Stops replicating to removed members that have their last entry, or are not there. They hear that this entry is committed.
+    /// Stops replicating to removed members that have their last entry, or are not there. They hear
+    /// that this entry is committed.
     fn dismiss_removed(&mut self, now: LocalTime, out: &mut impl Output) {
         let Role::Leader(leader) = &mut self.role else { return };
         let (members, since, round) = (&self.members.current, self.members.since, leader.round);
         let span_ns = self.config.timing.election_timeout_max_ns;
         let goes = |(node, progress): &mut (NodeId, Progress)| {
-            !members.contains(*node) && (progress.matched >= since || !progress.heard_at.is_within_ns(span_ns, now))
+            !members.contains(*node)
+                && (progress.matched >= since || !progress.heard_at.is_within_ns(span_ns, now))
         };
         for (node, progress) in leader.followers.extract_if(.., goes).collect::<Vec<_>>() {
             self.members.dismissed_session = self.members.dismissed_session.max(progress.session);
             if progress.matched >= since {
                 let commit = self.commit.min(since);
-                self.send(node, progress.session, round, Body::Heartbeat { commit }, IoId::NOTHING, out);
+                self.send(
+                    node,
+                    progress.session,
+                    round,
+                    Body::Heartbeat { commit },
+                    IoId::NOTHING,
+                    out,
+                );
             }
         }
     }
 
     /// Handles a step that cannot be taken now. `missed` are the absent voters, if it needs them.
-    fn wait_for_voters(&mut self, now: LocalTime, missed: Option<Vec<NodeId>>, out: &mut impl Output) {
+    fn wait_for_voters(
+        &mut self,
+        now: LocalTime,
+        missed: Option<Vec<NodeId>>,
+        out: &mut impl Output,
+    ) {
         let me = self.config.me.node;
         // An earlier step may have removed this leader, and the wait has no end.
         if !self.membership().is_voter(me) {
             return self.leave(now, out);
         }
-        let has_failed = self.members.probe.is_some() && !self.is_probing(now) && !self.members.has_stepped;
+        let has_failed =
+            self.members.probe.is_some() && !self.is_probing(now) && !self.members.has_stepped;
         // A leader steps down if its own disk is stalled.
         if let Some(missed) = missed.filter(|missed| has_failed && !missed.contains(&me))
             && let Role::Leader(leader) = &mut self.role
@@ -414,16 +501,23 @@ impl Core {
         self.append_as_leader(once(Payload::Configuration(Arc::new(next))), out);
         let Role::Leader(leader) = &mut self.role else { return };
         // The progress of a member's earlier incarnation counts for nothing.
-        let continues = |node: NodeId| before.incarnation(node) == self.members.current.incarnation(node);
-        let continues = |node: NodeId| mutant!(self.config, RenewalKeepsProgress) || continues(node);
-        leader.followers.retain(|(node, _)| !self.members.current.contains(*node) || continues(*node));
+        let continues =
+            |node: NodeId| before.incarnation(node) == self.members.current.incarnation(node);
+        let continues =
+            |node: NodeId| mutant!(self.config, RenewalKeepsProgress) || continues(node);
+        leader
+            .followers
+            .retain(|(node, _)| !self.members.current.contains(*node) || continues(*node));
         for node in self.members.current.members() {
             let at = leader.followers.partition_point(|(known, _)| *known < node);
-            if node != self.config.me.node && leader.followers.get(at).is_none_or(|(known, _)| *known != node) {
+            if node != self.config.me.node
+                && leader.followers.get(at).is_none_or(|(known, _)| *known != node)
+            {
                 let mut progress = Progress::new(last.next()).heard(now);
                 // It may have been a member before, and have got entries of this term.
                 progress.covered = last;
-                // If it gets no new incarnation, only the session shows that an answer is from that time.
+                // If it gets no new incarnation, only the session shows that an answer is from that
+                // time.
                 if self.members.current.incarnation(node) == Incarnation(0) {
                     progress.session = self.members.dismissed_session.wrapping_add(1);
                 }
@@ -443,7 +537,8 @@ impl Core {
         self.replicate(out);
     }
 
-    /// Gives up the change that a leader carries out when it steps down. The next leader may still finish it.
+    /// Gives up the change that a leader carries out when it steps down. The next leader may still
+    /// finish it.
     pub(super) fn leave_change(&mut self, out: &mut impl Output) {
         if let Role::Leader(leader) = &mut self.role
             && let Some(Plan { ticket, .. }) = leader.plan.take()
@@ -452,17 +547,24 @@ impl Core {
         }
     }
 
-    /// Sends a removed node that campaigns the next entries up to its removal, and the commit index. It asks until it has them all.
+    /// Sends a removed node that campaigns the next entries up to its removal, and the commit
+    /// index. It asks until it has them all.
     #[cold]
     pub(super) fn notify_removed(&self, asked: &Envelope, body: &Body, out: &mut impl Output) {
-        let (Role::Leader(leader), Body::RequestPreVote { last, .. } | Body::RequestVote { last }) = (&self.role, body) else {
+        let (Role::Leader(leader), Body::RequestPreVote { last, .. } | Body::RequestVote { last }) =
+            (&self.role, body)
+        else {
             return;
         };
-        if asked.term <= self.hard.term && self.has_removed(asked.from.node) && self.log.holds(*last) {
+        if asked.term <= self.hard.term
+            && self.has_removed(asked.from.node)
+            && self.log.holds(*last)
+        {
             let limits = &self.config.limits;
-            // A node that has never been a member gets no entries. Nor does one that the leader still replicates to, because its
-            // progress would not know of these.
-            let was_member = self.members.last_with(asked.from.node).is_some() && leader.progress(asked.from.node).is_none();
+            // A node that has never been a member gets no entries. Nor does one that the leader
+            // still replicates to, because its progress would not know of these.
+            let was_member = self.members.last_with(asked.from.node).is_some()
+                && leader.progress(asked.from.node).is_none();
             let end = if was_member { self.members.since } else { LogIndex(0) };
             let missed = self.log.run(last.index.next(), end, limits.append_bytes_max);
             let entries: Entries = missed.take(limits.append_entries_max as usize).collect();

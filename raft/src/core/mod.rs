@@ -1,10 +1,12 @@
-//! Consensus as one state machine: Raft with inputs and local time as arguments and effects as values.
+//! Consensus as one state machine: Raft with inputs and local time as arguments and effects as
+//! values.
 //!
-//! This file has the state, the dispatch on the input, and functions that every concern needs (terms, sending). `interface` has the
-//! inputs and effects. The concerns: [`pre_vote`], [`election`], [`stickiness`], [`validation`], [`replication`], [`following`],
-//! [`commit`], [`snapshots`], [`membership`], [`check_quorum`], [`own_disk`], [`fetching`], [`repair`], [`handover`], [`witness`],
-//! [`read`], [`lease`], [`follower_read`]. The persistent stream: `io`. The pure leaves: [`quorum`], [`progress`], [`inflight`],
-//! [`role`].
+//! This file has the state, the dispatch on the input, and functions that every concern needs
+//! (terms, sending). `interface` has the inputs and effects. The concerns: [`pre_vote`],
+//! [`election`], [`stickiness`], [`validation`], [`replication`], [`following`], [`commit`],
+//! [`snapshots`], [`membership`], [`check_quorum`], [`own_disk`], [`fetching`], [`repair`],
+//! [`handover`], [`witness`], [`read`], [`lease`], [`follower_read`]. The persistent stream: `io`.
+//! The pure leaves: [`quorum`], [`progress`], [`inflight`], [`role`].
 //! Not here: sessions and state machines ([`crate::applier`]), disks ([`crate::store`]).
 //!
 //! # Ordering
@@ -71,7 +73,8 @@ use crate::observation::{Observation, Refusal, RoleKind};
 use crate::process::Boot;
 use crate::types::{BootNumber, IoId, LocalTime, LogId, LogIndex, NodeId, Peer, Term};
 
-/// No honest member ever reaches such a term or index. A message with one is refused before the number can overflow anything.
+/// No honest member ever reaches such a term or index. A message with one is refused before the
+/// number can overflow anything.
 const ABSURD: u64 = 1 << 60;
 
 /// One node's consensus.
@@ -84,9 +87,11 @@ pub struct Core {
     losses: Losses,
     /// The node grants no vote to others before this time.
     grants_from: LocalTime,
-    /// The leader of an earlier term, and the time at which it was last heard. It may rely on this node for a while.
+    /// The leader of an earlier term, and the time at which it was last heard. It may rely on this
+    /// node for a while.
     heard_before: Option<(NodeId, LocalTime)>,
-    /// True if the leader's last message was an append outside of any replication session. Only a removed node gets those.
+    /// True if the leader's last message was an append outside of any replication session. Only a
+    /// removed node gets those.
     is_unfed: bool,
     /// The election deadline that followed the last answer of a voter with a later term.
     outrun_until: LocalTime,
@@ -165,7 +170,8 @@ impl Core {
     }
 
     /// Handles one input and emits the resulting effects.
-    #[inline(always)] // The caller knows the kind of input. An input is large, so a call would copy it first.
+    // The caller knows the kind of input. An input is large, so a call would copy it first.
+    #[inline(always)]
     #[doc(hidden)]
     pub fn handle(&mut self, now: LocalTime, input: Input, out: &mut impl Output) {
         self.io.look(now);
@@ -181,7 +187,9 @@ impl Core {
             Input::FollowerRead { ticket } => self.on_follower_read(now, ticket, out),
             Input::Campaign { ticket } => self.on_campaign(now, ticket, out),
             Input::Change { ticket, change } => self.on_change(now, ticket, &change, out),
-            Input::HandOver { ticket, to, within_ns } => self.on_transfer_leadership(now, ticket, to, within_ns, out),
+            Input::HandOver { ticket, to, within_ns } => {
+                self.on_transfer_leadership(now, ticket, to, within_ns, out)
+            }
             Input::Durable(id) => self.on_durable(now, id, out),
             Input::Fetched(entries) => self.on_fetched(now, entries, out),
             Input::Snapshot(input) => self.on_snapshot_input(now, input, out),
@@ -192,7 +200,12 @@ impl Core {
         self.follow_successor(now, out);
         self.persist_hard_state_if_changed(out);
         self.io.look_away();
-        debug_assert!(self.commit <= self.log.last().index, "commit {} behind the log's end {}", self.commit, self.log.last());
+        debug_assert!(
+            self.commit <= self.log.last().index,
+            "commit {} behind the log's end {}",
+            self.commit,
+            self.log.last()
+        );
         let durable = self.io.log;
         debug_assert!(
             durable.index < self.log.head().index || self.log.holds(durable),
@@ -236,7 +249,8 @@ impl Core {
         (self.config.me.node, self.boot)
     }
 
-    /// The configuration in force, which determines the voters and the quorums. All code in the core reads it here.
+    /// The configuration in force, which determines the voters and the quorums. All code in the
+    /// core reads it here.
     #[must_use]
     pub const fn membership(&self) -> &Configuration {
         &self.members.current
@@ -289,12 +303,20 @@ impl Core {
             return;
         }
         match &self.role {
-            Role::Follower(_) | Role::PreCandidate(_) | Role::Candidate(_) => self.on_election_timeout(now, out),
+            Role::Follower(_) | Role::PreCandidate(_) | Role::Candidate(_) => {
+                self.on_election_timeout(now, out)
+            }
             Role::Leader(_) => self.lead_on(now, out),
         }
     }
 
-    fn on_message(&mut self, now: LocalTime, from: NodeId, message: Message, out: &mut impl Output) {
+    fn on_message(
+        &mut self,
+        now: LocalTime,
+        from: NodeId,
+        message: Message,
+        out: &mut impl Output,
+    ) {
         let Message { envelope, body } = message;
         let refusal = self.refusal(from, &envelope, &body);
         let refusal = refusal.or_else(|| {
@@ -308,11 +330,15 @@ impl Core {
             }
             return;
         }
-        mutant!(self.config, OldVotesCount | HeartbeatAckTermIgnored | PurgedAppendTruncates | PreVoteIgnoresTerms, {
-            if self.mishandles(now, &envelope, &body, out) {
-                return;
+        mutant!(
+            self.config,
+            OldVotesCount | HeartbeatAckTermIgnored | PurgedAppendTruncates | PreVoteIgnoresTerms,
+            {
+                if self.mishandles(now, &envelope, &body, out) {
+                    return;
+                }
             }
-        });
+        );
         if envelope.term > self.hard.term {
             if matches!(body, Body::RequestHandedVote { .. }) {
                 self.note_successor(from, out);
@@ -320,10 +346,16 @@ impl Core {
             let has_led = matches!(self.role, Role::Leader(_));
             self.adopt_term(now, envelope.term, out);
             match (&body, &mut self.role) {
-                (Body::Vote { .. }, Role::Follower(follower)) => self.outrun_until = follower.election_at,
-                // The sender may campaign in vain again and again. A leader of low priority would never catch up with its terms.
-                (Body::HeartbeatAck { .. }, Role::Follower(follower)) if has_led && !self.config.elections.pre_vote => {
-                    follower.election_at.0 = follower.election_at.0.saturating_sub(stretch_ns(&self.config));
+                (Body::Vote { .. }, Role::Follower(follower)) => {
+                    self.outrun_until = follower.election_at
+                }
+                // The sender may campaign in vain again and again. A leader of low priority would
+                // never catch up with its terms.
+                (Body::HeartbeatAck { .. }, Role::Follower(follower))
+                    if has_led && !self.config.elections.pre_vote =>
+                {
+                    follower.election_at.0 =
+                        follower.election_at.0.saturating_sub(stretch_ns(&self.config));
                 }
                 _ => {}
             }
@@ -333,29 +365,49 @@ impl Core {
             return;
         }
         match body {
-            Body::RequestPreVote { proposed, last } => self.on_request_pre_vote(now, envelope, proposed, last, out),
-            Body::PreVote { proposed, granted } => self.on_pre_vote(now, from, proposed, granted, out),
+            Body::RequestPreVote { proposed, last } => {
+                self.on_request_pre_vote(now, envelope, proposed, last, out)
+            }
+            Body::PreVote { proposed, granted } => {
+                self.on_pre_vote(now, from, proposed, granted, out)
+            }
             Body::TakeOver {} => self.on_take_over(now, envelope, out),
-            Body::RequestVote { last } | Body::RequestHandedVote { last } => self.on_request_vote(now, envelope, last, out),
+            Body::RequestVote { last } | Body::RequestHandedVote { last } => {
+                self.on_request_vote(now, envelope, last, out)
+            }
             Body::Vote { granted } => self.on_vote(now, from, granted, out),
-            Body::Append { prev, entries, commit } => self.on_append(now, envelope, prev, entries, commit, out),
+            Body::Append { prev, entries, commit } => {
+                self.on_append(now, envelope, prev, entries, commit, out)
+            }
             Body::Appended { matched } => self.on_appended(now, envelope, matched, out),
             Body::Rejected { prev, hint } => self.on_rejected(envelope, prev, hint, out),
             Body::Forward { command } => self.on_forward(command, out),
-            Body::Heartbeat { commit } if envelope.session == QUESTION => self.on_question(now, envelope, commit, out),
+            Body::Heartbeat { commit } if envelope.session == QUESTION => {
+                self.on_question(now, envelope, commit, out)
+            }
             Body::Heartbeat { commit } => {
                 self.on_heartbeat(now, envelope, commit, out);
                 self.note_replicated(&envelope, commit);
             }
-            Body::RequestReadIndex { number } => self.on_request_read_index(now, envelope, number, out),
+            Body::RequestReadIndex { number } => {
+                self.on_request_read_index(now, envelope, number, out)
+            }
             Body::ReadIndex { number, index } => self.on_read_index(now, number, index, out),
             Body::Snapshot { part } => self.on_part(now, envelope, part, out),
-            Body::SnapshotAck { last, offset, damaged } => self.on_part_answered(now, envelope, (last, damaged), offset, out),
+            Body::SnapshotAck { last, offset, damaged } => {
+                self.on_part_answered(now, envelope, (last, damaged), offset, out)
+            }
             Body::SnapshotRoom { last, bytes } => self.on_snapshot_room(envelope, last, bytes, out),
-            Body::HeartbeatAck { tail, .. } if envelope.session == QUESTION => self.on_ready(now, envelope, tail, out),
-            Body::HeartbeatAck { tail, matched } => self.on_heartbeat_ack(now, envelope, tail, matched, out),
+            Body::HeartbeatAck { tail, .. } if envelope.session == QUESTION => {
+                self.on_ready(now, envelope, tail, out)
+            }
+            Body::HeartbeatAck { tail, matched } => {
+                self.on_heartbeat_ack(now, envelope, tail, matched, out)
+            }
             Body::RequestEntries { first } => self.on_request_entries(envelope, first, out),
-            Body::Entries { first, lacks, entries } => self.on_entries(now, envelope, first, lacks, &entries, out),
+            Body::Entries { first, lacks, entries } => {
+                self.on_entries(now, envelope, first, lacks, &entries, out)
+            }
             Body::Greeting { .. } => {} // It was refused above.
         }
     }
@@ -365,15 +417,18 @@ impl Core {
         if envelope.cluster != self.config.cluster {
             return Some(Refusal::WrongCluster);
         }
-        // A sender that names a later incarnation than the folder's knows that this node was removed since, and came back with it.
+        // A sender that names a later incarnation than the folder's knows that this node was
+        // removed since, and came back with it.
         let me = self.config.me;
         mutant!(self.config, IncarnationIgnored, me = Peer { node: me.node, ..Peer::default() });
         if envelope.to.node != me.node || envelope.to.incarnation < me.incarnation {
             return Some(Refusal::WrongReceiver);
         }
-        // The sender may be a member that this node has not heard of yet, or have a later incarnation than it has heard of. It may
-        // also not know its own yet, if it was removed and came back. So only answers need the right one: they vouch for a disk.
-        let vouches = || matches!(body.claim(envelope), Claim::Sent(_) | Claim::AskedForVote { .. });
+        // The sender may be a member that this node has not heard of yet, or have a later
+        // incarnation than it has heard of. It may also not know its own yet, if it was removed and
+        // came back. So only answers need the right one: they vouch for a disk.
+        let vouches =
+            || matches!(body.claim(envelope), Claim::Sent(_) | Claim::AskedForVote { .. });
         let is_former = envelope.from.incarnation < self.members.incarnation(from) && vouches();
         mutant!(self.config, IncarnationIgnored, is_former = false);
         if envelope.from.node != from || from == me.node || is_former {
@@ -383,7 +438,10 @@ impl Core {
         if envelope.term.max(term).0.max(index.0) >= ABSURD || envelope.round >= ABSURD {
             return Some(Refusal::Absurd);
         }
-        if term > envelope.term || envelope.term < body.first_term() || !body.is_well_formed(envelope.term) {
+        if term > envelope.term
+            || envelope.term < body.first_term()
+            || !body.is_well_formed(envelope.term)
+        {
             return Some(Refusal::Malformed);
         }
         None
@@ -394,8 +452,8 @@ impl Core {
     fn on_stale_term(&mut self, stale: Envelope, body: &Body, out: &mut impl Output) {
         out.push(Effect::Observe(Observation::Refused { reason: Refusal::StaleTerm }));
         let Some(answer) = body.told_if_late() else { return };
-        // The session and round belong to an earlier leadership. If they were echoed and the sender led again, this
-        // would look like an answer to its new requests.
+        // The session and round belong to an earlier leadership. If they were echoed and the sender
+        // led again, this would look like an answer to its new requests.
         self.answer(Envelope { session: 0, round: 0, ..stale }, answer, IoId::NOTHING, out);
     }
 
@@ -423,8 +481,9 @@ impl Core {
         if let Role::Follower(Follower { leader: Some(leader), heard_at, .. }) = &self.role {
             self.heard_before = Some((*leader, *heard_at));
         }
-        // A leader has no election deadline, and a candidate's belongs to its old term, so both draw a new one. Others
-        // keep theirs: otherwise a node that often raises the term could prevent them from campaigning.
+        // A leader has no election deadline, and a candidate's belongs to its old term, so both
+        // draw a new one. Others keep theirs: otherwise a node that often raises the term could
+        // prevent them from campaigning.
         match &mut self.role {
             Role::Follower(follower) => *follower = Follower::new(None, now, follower.election_at),
             Role::PreCandidate(asker) => {
@@ -457,11 +516,20 @@ impl Core {
         let at = draw_deadline(&mut self.random, now, &self.config);
         // A replica should lead, if it can be elected.
         let timing = &self.config.timing;
-        let width_ns = timing.election_timeout_max_ns.saturating_sub(timing.election_timeout_min_ns);
+        let width_ns =
+            timing.election_timeout_max_ns.saturating_sub(timing.election_timeout_min_ns);
         if self.is_witness() { at.plus_ns(width_ns) } else { at }
     }
 
-    fn send(&self, to: NodeId, session: u32, round: u64, body: Body, after: IoId, out: &mut impl Output) {
+    fn send(
+        &self,
+        to: NodeId,
+        session: u32,
+        round: u64,
+        body: Body,
+        after: IoId,
+        out: &mut impl Output,
+    ) {
         let Peer { node, incarnation } = self.config.me;
         let from = Peer { node, incarnation: incarnation.max(self.members.incarnation(node)) };
         let to = Peer { node: to, incarnation: self.members.incarnation(to) };
@@ -473,25 +541,46 @@ impl Core {
         self.send_as((asked.to, asked.from), (asked.session, asked.round), body, after, out);
     }
 
-    fn send_as(&self, (from, to): (Peer, Peer), (session, round): (u32, u64), body: Body, after: IoId, out: &mut impl Output) {
-        let envelope =
-            Envelope { cluster: self.config.cluster, from, to, term: self.hard.term, boot: self.signature, session, round };
+    fn send_as(
+        &self,
+        (from, to): (Peer, Peer),
+        (session, round): (u32, u64),
+        body: Body,
+        after: IoId,
+        out: &mut impl Output,
+    ) {
+        let envelope = Envelope {
+            cluster: self.config.cluster,
+            from,
+            to,
+            term: self.hard.term,
+            boot: self.signature,
+            session,
+            round,
+        };
         out.push(Effect::Send { message: Message { envelope, body }, after });
     }
 }
 
-/// The time to campaign if no leader is heard from now on. Each timeout is drawn anew from the random stream of this
-/// boot, so that timers that once expired together do not do so again.
+/// The time to campaign if no leader is heard from now on. Each timeout is drawn anew from the
+/// random stream of this boot, so that timers that once expired together do not do so again.
 fn draw_deadline(random: &mut Random, now: LocalTime, config: &Config) -> LocalTime {
     mutant!(config, TimeoutsNotRandom, {
         let tick_ns = config.timing.election_timeout_min_ns;
         return LocalTime((now.0 / tick_ns + 2).saturating_mul(tick_ns));
     });
-    let (min_ns, max_ns) = (config.timing.election_timeout_min_ns, config.timing.election_timeout_max_ns);
-    random.deadline(now, min_ns.saturating_add(stretch_ns(config)), max_ns.saturating_add(stretch_ns(config)))
+    let (min_ns, max_ns) =
+        (config.timing.election_timeout_min_ns, config.timing.election_timeout_max_ns);
+    random.deadline(
+        now,
+        min_ns.saturating_add(stretch_ns(config)),
+        max_ns.saturating_add(stretch_ns(config)),
+    )
 }
 
 /// The time by which the node's priority delays its campaigns.
 const fn stretch_ns(config: &Config) -> u64 {
-    config.elections.stretch_ns(config.timing.election_timeout_max_ns.saturating_sub(config.timing.election_timeout_min_ns))
+    config.elections.stretch_ns(
+        config.timing.election_timeout_max_ns.saturating_sub(config.timing.election_timeout_min_ns),
+    )
 }

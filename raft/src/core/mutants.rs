@@ -1,4 +1,5 @@
-//! The behaviour of mutants that does not fit into one line; compiled only with the feature `mutants`.
+//! The behaviour of mutants that does not fit into one line; compiled only with the feature
+//! `mutants`.
 //!
 //! Mutants of one line stand in the code that they change.
 //! Not here: their catalogue (`sim/docs/mutants.md`).
@@ -40,20 +41,33 @@ impl Core {
     }
 
     /// Lets the active mutant handle a message. True if it did, and the regular code must not.
-    pub(super) fn mishandles(&mut self, now: LocalTime, envelope: &Envelope, body: &Body, out: &mut impl Output) -> bool {
+    pub(super) fn mishandles(
+        &mut self,
+        now: LocalTime,
+        envelope: &Envelope,
+        body: &Body,
+        out: &mut impl Output,
+    ) -> bool {
         match (self.config.bug, body) {
-            (Some(Mutant::OldVotesCount), Body::Vote { granted }) if envelope.term < self.hard.term => {
+            (Some(Mutant::OldVotesCount), Body::Vote { granted })
+                if envelope.term < self.hard.term =>
+            {
                 self.on_vote(now, envelope.from.node, *granted, out);
                 true
             }
-            (Some(Mutant::HeartbeatAckTermIgnored), Body::HeartbeatAck { .. }) => envelope.term > self.hard.term,
-            (Some(Mutant::PurgedAppendTruncates), Body::Append { prev, .. }) if prev.index < self.log.head().index => {
+            (Some(Mutant::HeartbeatAckTermIgnored), Body::HeartbeatAck { .. }) => {
+                envelope.term > self.hard.term
+            }
+            (Some(Mutant::PurgedAppendTruncates), Body::Append { prev, .. })
+                if prev.index < self.log.head().index =>
+            {
                 self.truncate(self.log.head().index, out);
                 false
             }
-            (Some(Mutant::PreVoteIgnoresTerms), Body::RequestPreVote { .. } | Body::PreVote { .. }) => {
-                envelope.term != self.hard.term
-            }
+            (
+                Some(Mutant::PreVoteIgnoresTerms),
+                Body::RequestPreVote { .. } | Body::PreVote { .. },
+            ) => envelope.term != self.hard.term,
             _ => false,
         }
     }
@@ -64,10 +78,13 @@ impl Core {
         let limits = self.config.limits;
         let mut bytes: u64 = entries.iter().map(|entry| entry.payload.len_bytes()).sum();
         let mut run = entries.to_vec();
-        let behind = entries.last().map_or(u64::MAX, |entry| entry.id.index.0 + 2)..=self.log.last().index.0;
+        let behind =
+            entries.last().map_or(u64::MAX, |entry| entry.id.index.0 + 2)..=self.log.last().index.0;
         for index in behind.map(LogIndex) {
             let View::Ready(payload) = self.log.payload(index) else { break };
-            if bytes + payload.len_bytes() <= limits.append_bytes_max && run.len() < limits.append_entries_max as usize {
+            if bytes + payload.len_bytes() <= limits.append_bytes_max
+                && run.len() < limits.append_entries_max as usize
+            {
                 bytes += payload.len_bytes();
                 let term = self.log.term_at(index).unwrap_or_default();
                 run.push(Entry { id: LogId { term, index }, payload: payload.clone() });
@@ -91,16 +108,27 @@ impl Core {
         if self.remembered.is_empty() {
             return Entries::clone(entries);
         }
-        let mut payload = |entry: &Entry| self.remembered.remove(&entry.id.index).unwrap_or_else(|| entry.payload.clone());
+        let mut payload = |entry: &Entry| {
+            self.remembered.remove(&entry.id.index).unwrap_or_else(|| entry.payload.clone())
+        };
         entries.iter().map(|entry| Entry { id: entry.id, payload: payload(entry) }).collect()
     }
 
     /// `HalfCommits` and `LeaderCountsUnsynced`: the index that the mutant takes for replicated.
     pub(super) fn wrongly_replicated(&self, leader: &Leader) -> Option<LogIndex> {
         let me = self.config.me.node;
-        let own = if self.config.bug == Some(Mutant::LeaderCountsUnsynced) { self.log.last().index } else { self.io.log.index };
-        let reached =
-            |node: &_| if *node == me { own } else { leader.progress(*node).map_or(LogIndex(0), |progress| progress.matched) };
+        let own = if self.config.bug == Some(Mutant::LeaderCountsUnsynced) {
+            self.log.last().index
+        } else {
+            self.io.log.index
+        };
+        let reached = |node: &_| {
+            if *node == me {
+                own
+            } else {
+                leader.progress(*node).map_or(LogIndex(0), |progress| progress.matched)
+            }
+        };
         let mut sorted: Vec<LogIndex> = self.membership().voters().iter().map(reached).collect();
         sorted.sort_unstable();
         match self.config.bug {
@@ -110,7 +138,8 @@ impl Core {
         }
     }
 
-    /// `LearnersCommit` and `RemovedLeaderCounts`: the index that is replicated if members without a vote count as well.
+    /// `LearnersCommit` and `RemovedLeaderCounts`: the index that is replicated if members without
+    /// a vote count as well.
     pub(super) fn replicated_with_strangers(&self, leader: &Leader) -> Option<LogIndex> {
         let (me, members) = (self.config.me.node, self.membership());
         let strangers = match self.config.bug {
@@ -119,9 +148,14 @@ impl Core {
             _ => return None,
         };
         let reached = |node: &_| {
-            if *node == me { self.io.log.index } else { leader.progress(*node).map_or(LogIndex(0), |progress| progress.matched) }
+            if *node == me {
+                self.io.log.index
+            } else {
+                leader.progress(*node).map_or(LogIndex(0), |progress| progress.matched)
+            }
         };
-        let sets = [members.voters(), members.outgoing()].into_iter().filter(|voters| !voters.is_empty());
+        let sets =
+            [members.voters(), members.outgoing()].into_iter().filter(|voters| !voters.is_empty());
         let replicated = sets.map(|voters| {
             let mut sorted: Vec<LogIndex> = voters.iter().chain(strangers).map(reached).collect();
             sorted.sort_unstable();
@@ -130,7 +164,8 @@ impl Core {
         replicated.min()
     }
 
-    /// `SnapshotHasOldMembers`: the members at an index, if the last change of them is as good as none.
+    /// `SnapshotHasOldMembers`: the members at an index, if the last change of them is as good as
+    /// none.
     pub(crate) fn members_before_last_change(&self, index: LogIndex) -> &Configuration {
         let since = self.members.since;
         self.members_at(if since <= index { LogIndex(since.0.saturating_sub(1)) } else { index })

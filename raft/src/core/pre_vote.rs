@@ -1,8 +1,9 @@
 //! Pre-vote (thesis, §9.6): a node asks whether it could win an election before it holds one.
 //!
-//! Without pre-vote, a partitioned node raises its term with every timeout, and deposes a working leader when it
-//! returns. So a node first asks the others, in its present term, for their vote in the next one. This raises, promises
-//! and writes nothing. Only a quorum of grants makes the node a candidate.
+//! Without pre-vote, a partitioned node raises its term with every timeout, and deposes a working
+//! leader when it returns. So a node first asks the others, in its present term, for their vote in
+//! the next one. This raises, promises and writes nothing. Only a quorum of grants makes the node a
+//! candidate.
 //!
 //! ```text
 //!   asker in term T                                      voter in term V
@@ -13,14 +14,17 @@
 //!     |<-- T, about T+1: yes if L misses nothing ----------|
 //! ```
 //!
-//! The request's envelope carries the asker's *present* term, so it is treated like any other message: a receiver with a lower
-//! term adopts it, and a receiver with a higher term answers with its own. Otherwise a cluster could get stuck in which one node
-//! has the higher term and another the better log. This way both reach the same term, and the better log wins.
+//! The request's envelope carries the asker's *present* term, so it is treated like any other
+//! message: a receiver with a lower term adopts it, and a receiver with a higher term answers with
+//! its own. Otherwise a cluster could get stuck in which one node has the higher term and another
+//! the better log. This way both reach the same term, and the better log wins.
 //!
-//! Pre-votes also prevent most split votes. Of two nodes that ask at once, the one with the older log gives up, or else the one with
-//! the higher id. A follower that has granted a pre-vote leaves the asker some time.
+//! Pre-votes also prevent most split votes. Of two nodes that ask at once, the one with the older
+//! log gives up, or else the one with the higher id. A follower that has granted a pre-vote leaves
+//! the asker some time.
 //!
-//! Not here: the election itself ([`super::election`]); requests that a voter ignores ([`super::stickiness`]).
+//! Not here: the election itself ([`super::election`]); requests that a voter ignores
+//! ([`super::stickiness`]).
 
 use std::cmp::Reverse;
 
@@ -32,8 +36,9 @@ use crate::observation::{Observation, RoleKind};
 use crate::process::RequestId;
 use crate::types::{IoId, LocalTime, LogId, NodeId, Peer, Term};
 
-/// A follower that grants a pre-vote does not campaign for this share of the shortest election timeout. The pause is short, so
-/// that nodes which ask and never win cannot keep it from campaigning.
+/// A follower that grants a pre-vote does not campaign for this share of the shortest election
+/// timeout. The pause is short, so that nodes which ask and never win cannot keep it from
+/// campaigning.
 const PAUSES_PER_TIMEOUT: u64 = 4;
 
 impl Core {
@@ -58,13 +63,14 @@ impl Core {
         }
     }
 
-    /// Campaigns on an operator's request, as after an election timeout, with a pre-vote if that is on. The node refuses if it
-    /// would ignore the same request from another candidate, because its own vote is bound to a live leader as well.
+    /// Campaigns on an operator's request, as after an election timeout, with a pre-vote if that is
+    /// on. The node refuses if it would ignore the same request from another candidate, because its
+    /// own vote is bound to a live leader as well.
     #[cold]
     pub(super) fn on_campaign(&mut self, now: LocalTime, ticket: RequestId, out: &mut impl Output) {
         let leads = matches!(self.role, Role::Leader(_));
-        // A known leader that is no longer heard is no reason to refuse. `is_bound` never counts the node's own
-        // leadership, so that is checked here.
+        // A known leader that is no longer heard is no reason to refuse. `is_bound` never counts
+        // the node's own leadership, so that is checked here.
         let bound = leads || self.is_bound(now, self.config.me.node).is_some();
         if bound || !self.may_campaign(now) || self.awaits_own_vote() {
             out.push(Effect::Refused { ticket, why: RequestError::MayNotCampaign });
@@ -91,9 +97,9 @@ impl Core {
             && (!self.log.is_damaged() || self.seeks_in_vain() && !self.log.has_lost_members())
     }
 
-    /// True if a candidate's vote for itself is still being written. Such a candidate has asked nobody yet. Another
-    /// campaign would only queue the next vote after this one, so with a disk that is slower than the timeouts nobody
-    /// would ever be elected.
+    /// True if a candidate's vote for itself is still being written. Such a candidate has asked
+    /// nobody yet. Another campaign would only queue the next vote after this one, so with a disk
+    /// that is slower than the timeouts nobody would ever be elected.
     pub(super) fn awaits_own_vote(&self) -> bool {
         matches!(&self.role, Role::Candidate(candidate) if candidate.own_vote > self.io.durable)
     }
@@ -130,8 +136,14 @@ impl Core {
         last: LogId,
         out: &mut impl Output,
     ) {
-        let granted = proposed > self.hard.term && self.is_up_to_date(last) && self.may_vote_as(asked.to.incarnation);
-        mutant!(self.config, OnlyKnownVotersVote, granted = granted && self.knows_voters(asked.from.node));
+        let granted = proposed > self.hard.term
+            && self.is_up_to_date(last)
+            && self.may_vote_as(asked.to.incarnation);
+        mutant!(
+            self.config,
+            OnlyKnownVotersVote,
+            granted = granted && self.knows_voters(asked.from.node)
+        );
         self.answer(asked, Body::PreVote { proposed, granted }, IoId::NOTHING, out);
         if granted {
             self.give_way(now, asked.from.node, last, out);
@@ -156,7 +168,14 @@ impl Core {
     }
 
     #[cold]
-    pub(super) fn on_pre_vote(&mut self, now: LocalTime, from: NodeId, proposed: Term, granted: bool, out: &mut impl Output) {
+    pub(super) fn on_pre_vote(
+        &mut self,
+        now: LocalTime,
+        from: NodeId,
+        proposed: Term,
+        granted: bool,
+        out: &mut impl Output,
+    ) {
         let next = self.hard.term.next();
         let Role::PreCandidate(asker) = &mut self.role else {
             return; // Late: the node campaigns, or has given up.

@@ -1,6 +1,7 @@
 //! Quorum arithmetic: the result of a set of votes or acknowledgements.
 //!
-//! Pure functions over a configuration; a joint one needs a majority of each of its two sets (paper, §6).
+//! Pure functions over a configuration; a joint one needs a majority of each of its two sets
+//! (paper, §6).
 //! Not here: the votes and acknowledgements themselves ([`super::progress`], [`super::role`]).
 
 use crate::membership::Configuration;
@@ -15,14 +16,21 @@ pub const fn majority(n: usize) -> usize {
 /// True if the granted votes win the election. Votes of nodes that are not voters do not count.
 #[must_use]
 pub fn elects(configuration: &Configuration, granted: &[NodeId]) -> bool {
-    sets(configuration).all(|voters| granted.iter().filter(|node| voters.contains(node)).count() >= majority(voters.len()))
+    sets(configuration).all(|voters| {
+        granted.iter().filter(|node| voters.contains(node)).count() >= majority(voters.len())
+    })
 }
 
-/// The highest value that a quorum has reached, if that is above `known`. `reached` returns the value of a voter.
+/// The highest value that a quorum has reached, if that is above `known`. `reached` returns the
+/// value of a voter.
 ///
-/// With durable log indexes as values, the result is the index that may be committed. With acknowledged rounds, it is
-/// the round that is confirmed.
-pub fn reached_beyond(configuration: &Configuration, known: u64, reached: impl Fn(NodeId) -> u64) -> Option<u64> {
+/// With durable log indexes as values, the result is the index that may be committed. With
+/// acknowledged rounds, it is the round that is confirmed.
+pub fn reached_beyond(
+    configuration: &Configuration,
+    known: u64,
+    reached: impl Fn(NodeId) -> u64,
+) -> Option<u64> {
     let beyond = majority_beyond(configuration.voters(), known, &reached)?;
     match configuration.outgoing() {
         [] => Some(beyond),
@@ -46,13 +54,14 @@ fn majority_beyond(voters: &[NodeId], known: u64, reached: &impl Fn(NodeId) -> u
     for (value, node) in values.iter_mut().zip(voters) {
         *value = reached(*node);
     }
-    // For so few values, counting is faster than sorting. It stops at the majority, because a full count would be
-    // compiled for hundreds of values.
+    // For so few values, counting is faster than sorting. It stops at the majority, because a full
+    // count would be compiled for hundreds of values.
     let majority = majority(voters.len());
     if values.iter().filter(|value| **value > known).count() < majority {
         return None; // The common case: most answers complete no quorum.
     }
-    let is_held = |value: u64| values.iter().filter(|other| **other >= value).nth(majority - 1).is_some();
+    let is_held =
+        |value: u64| values.iter().filter(|other| **other >= value).nth(majority - 1).is_some();
     let mut highest = known;
     for value in values.iter() {
         if *value > highest && is_held(*value) {
@@ -63,7 +72,9 @@ fn majority_beyond(voters: &[NodeId], known: u64, reached: &impl Fn(NodeId) -> u
 }
 
 fn sets(configuration: &Configuration) -> impl Iterator<Item = &[NodeId]> {
-    [configuration.voters(), configuration.outgoing()].into_iter().filter(|voters| !voters.is_empty())
+    [configuration.voters(), configuration.outgoing()]
+        .into_iter()
+        .filter(|voters| !voters.is_empty())
 }
 
 #[cfg(test)]
@@ -80,11 +91,16 @@ mod tests {
         for n in 1..=6u64 {
             for code in 0..1u64 << (2 * n) {
                 let reached = |node: NodeId| code >> (2 * (node.0 - 1)) & 3;
-                let holders = |value: u64| (1..=n).filter(|id| reached(NodeId(*id)) >= value).count() as u64;
+                let holders =
+                    |value: u64| (1..=n).filter(|id| reached(NodeId(*id)) >= value).count() as u64;
                 let by_definition = (0..4).rev().find(|value| holders(*value) * 2 > n);
                 for known in 0..4 {
                     let beyond = by_definition.filter(|value| *value > known);
-                    assert_eq!(reached_beyond(&voters(n), known, reached), beyond, "n {n} code {code} known {known}");
+                    assert_eq!(
+                        reached_beyond(&voters(n), known, reached),
+                        beyond,
+                        "n {n} code {code} known {known}"
+                    );
                 }
             }
         }
@@ -101,7 +117,8 @@ mod tests {
     fn elects_equals_its_definition() {
         for n in 1..=6u64 {
             for subset in 0..1u64 << n {
-                let mut granted: Vec<NodeId> = (1..=n).filter(|id| subset >> (id - 1) & 1 == 1).map(NodeId).collect();
+                let mut granted: Vec<NodeId> =
+                    (1..=n).filter(|id| subset >> (id - 1) & 1 == 1).map(NodeId).collect();
                 let enough = granted.len() as u64 * 2 > n;
                 granted.extend([NodeId(77), NodeId(78), NodeId(79)]);
                 assert_eq!(elects(&voters(n), &granted), enough, "n {n} subset {subset:b}");

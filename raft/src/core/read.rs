@@ -1,9 +1,9 @@
-//! Linearizable reads without a log entry (thesis, §6.4). A heartbeat round that began after the read had arrived
-//! proves that no other node led at that moment.
+//! Linearizable reads without a log entry (thesis, §6.4). A heartbeat round that began after the
+//! read had arrived proves that no other node led at that moment.
 //!
-//! Rounds are numbered by the leader and echoed in every answer, appends included, so an answer can only confirm what was asked before
-//! it. Reads that arrive while a round is in flight share the next one. Not here: waiting until the index is applied
-//! ([`crate::node`]).
+//! Rounds are numbered by the leader and echoed in every answer, appends included, so an answer can
+//! only confirm what was asked before it. Reads that arrive while a round is in flight share the
+//! next one. Not here: waiting until the index is applied ([`crate::node`]).
 
 use super::role::{PendingRead, Role};
 use super::{Core, Effect, Output, RequestError, quorum};
@@ -25,8 +25,8 @@ impl Core {
             out.push(Effect::Refused { ticket, why: RequestError::Busy });
             return;
         }
-        // Entries that an earlier leader committed precede this term's first entry. They are known to be committed only
-        // when that entry is.
+        // Entries that an earlier leader committed precede this term's first entry. They are known
+        // to be committed only when that entry is.
         let index = self.commit.max(leader.term_start);
         mutant!(self.config, ReadBeforeFirstCommit, index = self.commit);
         mutant!(self.config, OnlyVoterReadsEarly, {
@@ -53,7 +53,8 @@ impl Core {
         }
     }
 
-    /// Sends a heartbeat round to all followers, unless the leader steps down because its disk is stalled.
+    /// Sends a heartbeat round to all followers, unless the leader steps down because its disk is
+    /// stalled.
     pub(super) fn start_round(&mut self, now: LocalTime, out: &mut impl Output) {
         if self.gives_way(now, out) {
             return;
@@ -80,7 +81,14 @@ impl Core {
                 commit
             };
             mutant!(self.config, CommitUnmatchedTail | HeartbeatOvercommits, commit = self.commit);
-            self.send(*node, progress.session, round, Body::Heartbeat { commit }, IoId::NOTHING, out);
+            self.send(
+                *node,
+                progress.session,
+                round,
+                Body::Heartbeat { commit },
+                IoId::NOTHING,
+                out,
+            );
         }
         if let Role::Leader(leader) = &mut self.role {
             leader.followers = targets;
@@ -90,7 +98,8 @@ impl Core {
         self.confirm_rounds(now, out);
     }
 
-    /// Notes that the heartbeat of a round leaves before earlier messages, so that its answer says nothing about them.
+    /// Notes that the heartbeat of a round leaves before earlier messages, so that its answer says
+    /// nothing about them.
     pub(crate) fn heartbeat_overtakes(&mut self, to: NodeId, round: u64) {
         if let Role::Leader(leader) = &mut self.role
             && let Some(progress) = leader.progress_mut(to)
@@ -100,7 +109,13 @@ impl Core {
     }
 
     /// Notes that a follower answered a round.
-    pub(super) fn acknowledge_round(&mut self, now: LocalTime, from: NodeId, round: u64, out: &mut impl Output) {
+    pub(super) fn acknowledge_round(
+        &mut self,
+        now: LocalTime,
+        from: NodeId,
+        round: u64,
+        out: &mut impl Output,
+    ) {
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
@@ -122,7 +137,11 @@ impl Core {
             return;
         };
         let confirmed = quorum::reached_beyond(self.membership(), leader.round_confirmed, |node| {
-            if node == me { leader.round } else { leader.progress(node).map_or(0, |progress| progress.round_acked) }
+            if node == me {
+                leader.round
+            } else {
+                leader.progress(node).map_or(0, |progress| progress.round_acked)
+            }
         });
         let (Some(confirmed), Role::Leader(leader)) = (confirmed, &mut self.role) else { return };
         leader.round_confirmed = confirmed;
@@ -137,7 +156,10 @@ impl Core {
             out.push(Effect::ReadReady { ticket: read.ticket, index: read.index });
             served = Some(read.index);
         }
-        let rounds = [leader.reads.front().map(|read| read.round), self.asked.questions.back().map(|question| question.round)];
+        let rounds = [
+            leader.reads.front().map(|read| read.round),
+            self.asked.questions.back().map(|question| question.round),
+        ];
         let more_wait = rounds.into_iter().flatten().any(|round| round > leader.round);
         if let Some(index) = served {
             out.push(Effect::Observe(Observation::ReadsServed { round: confirmed, index }));
@@ -152,7 +174,10 @@ impl Core {
     pub(super) fn refuse_reads(&mut self, out: &mut impl Output) {
         if let Role::Leader(leader) = &mut self.role {
             for read in leader.reads.drain(..) {
-                out.push(Effect::Refused { ticket: read.ticket, why: RequestError::NotLeader { leader: None } });
+                out.push(Effect::Refused {
+                    ticket: read.ticket,
+                    why: RequestError::NotLeader { leader: None },
+                });
             }
         }
     }

@@ -1,10 +1,12 @@
-//! A follower is ready to lead if it has stored and applied what its leader had a moment ago. It can then answer clients at once.
+//! A follower is ready to lead if it has stored and applied what its leader had a moment ago. It
+//! can then answer clients at once.
 //!
-//! The leader sees what a follower has stored, but must ask what it has applied. The question is a heartbeat outside of any
-//! replication session. The follower answers it when it has applied the heartbeat's commit index. A follower of an older release
-//! answers at once, so it counts as ready.
+//! The leader sees what a follower has stored, but must ask what it has applied. The question is a
+//! heartbeat outside of any replication session. The follower answers it when it has applied the
+//! heartbeat's commit index. A follower of an older release answers at once, so it counts as ready.
 //!
-//! Under steady writes, a distant follower never has the last entry. So the goal stays for the shortest election timeout.
+//! Under steady writes, a distant follower never has the last entry. So the goal stays for the
+//! shortest election timeout.
 //! Not here: what a leader does with a follower that is ready ([`super::handover`]).
 
 use super::role::Role;
@@ -39,20 +41,44 @@ struct Goal {
 /// The leader's side.
 impl Core {
     /// Asks those of the candidates that have stored the goal, once in each round.
-    pub(super) fn ask_if_ready(&mut self, now: LocalTime, candidates: &[NodeId], out: &mut impl Output) {
+    pub(super) fn ask_if_ready(
+        &mut self,
+        now: LocalTime,
+        candidates: &[NodeId],
+        out: &mut impl Output,
+    ) {
         let Role::Leader(leader) = &self.role else { return };
         let span_ns = self.config.timing.election_timeout_min_ns;
-        let mut goal = self.readiness.goal.take().filter(|goal| goal.since.is_within_ns(span_ns, now)).unwrap_or_else(|| {
-            let applied = self.readiness.applied.unwrap_or_default();
-            Goal { since: now, stored: self.commit, applied, asked: Vec::new(), answered: Vec::new() }
-        });
+        let mut goal = self
+            .readiness
+            .goal
+            .take()
+            .filter(|goal| goal.since.is_within_ns(span_ns, now))
+            .unwrap_or_else(|| {
+                let applied = self.readiness.applied.unwrap_or_default();
+                Goal {
+                    since: now,
+                    stored: self.commit,
+                    applied,
+                    asked: Vec::new(),
+                    answered: Vec::new(),
+                }
+            });
         goal.asked.retain(|(_, round)| *round == leader.round);
         for node in candidates {
             let is_open = goal.applied > LogIndex(0) && !goal.answered.contains(node);
-            let has_stored = leader.progress(*node).is_some_and(|progress| progress.matched >= goal.stored);
+            let has_stored =
+                leader.progress(*node).is_some_and(|progress| progress.matched >= goal.stored);
             if is_open && has_stored && !goal.asked.contains(&(*node, leader.round)) {
                 goal.asked.push((*node, leader.round));
-                self.send(*node, QUESTION, leader.round, Body::Heartbeat { commit: goal.applied }, IoId::NOTHING, out);
+                self.send(
+                    *node,
+                    QUESTION,
+                    leader.round,
+                    Body::Heartbeat { commit: goal.applied },
+                    IoId::NOTHING,
+                    out,
+                );
             }
         }
         self.readiness.goal = Some(goal);
@@ -60,10 +86,20 @@ impl Core {
 
     /// Notes a follower's answer. One to an earlier question may name an earlier entry.
     #[cold]
-    pub(super) fn on_ready(&mut self, now: LocalTime, answer: Envelope, applied: LogIndex, out: &mut impl Output) {
+    pub(super) fn on_ready(
+        &mut self,
+        now: LocalTime,
+        answer: Envelope,
+        applied: LogIndex,
+        out: &mut impl Output,
+    ) {
         let from = answer.from.node;
         self.acknowledge_round(now, from, answer.round, out);
-        if let Some(goal) = self.readiness.goal.as_mut().filter(|goal| applied >= goal.applied && !goal.answered.contains(&from))
+        if let Some(goal) = self
+            .readiness
+            .goal
+            .as_mut()
+            .filter(|goal| applied >= goal.applied && !goal.answered.contains(&from))
         {
             goal.answered.push(from);
             self.continue_transfer(now, out);
@@ -72,13 +108,16 @@ impl Core {
 
     /// Returns whether a follower has stored the goal.
     pub(super) fn has_stored_goal(&self, node: NodeId) -> bool {
-        let (Role::Leader(leader), Some(goal)) = (&self.role, &self.readiness.goal) else { return false };
+        let (Role::Leader(leader), Some(goal)) = (&self.role, &self.readiness.goal) else {
+            return false;
+        };
         leader.progress(node).is_some_and(|progress| progress.matched >= goal.stored)
     }
 
     /// Returns whether a follower has stored and applied the goal.
     pub(super) fn is_ready(&self, node: NodeId) -> bool {
-        let has_applied = |goal: &Goal| goal.applied == LogIndex(0) || goal.answered.contains(&node);
+        let has_applied =
+            |goal: &Goal| goal.applied == LogIndex(0) || goal.answered.contains(&node);
         self.has_stored_goal(node) && self.readiness.goal.as_ref().is_some_and(has_applied)
     }
 }
@@ -86,8 +125,8 @@ impl Core {
 /// The follower's side.
 #[doc(hidden)]
 impl Core {
-    /// Notes the last entry that the state machine has applied. Without this, a leadership transfer waits only for the successor's
-    /// log.
+    /// Notes the last entry that the state machine has applied. Without this, a leadership transfer
+    /// waits only for the successor's log.
     #[inline]
     pub fn note_applied(&mut self, applied: LogIndex, out: &mut impl Output) {
         self.readiness.applied = Some(applied);
@@ -99,18 +138,31 @@ impl Core {
     #[cold]
     fn answer_if_applied(&mut self, out: &mut impl Output) {
         let applied = self.readiness.applied;
-        if let Some((asked, index)) =
-            self.readiness.question.take_if(|(_, index)| applied.is_none_or(|applied| *index <= applied))
+        if let Some((asked, index)) = self
+            .readiness
+            .question
+            .take_if(|(_, index)| applied.is_none_or(|applied| *index <= applied))
             && asked.term == self.hard.term
         {
-            self.answer(asked, Body::HeartbeatAck { tail: index, matched: LogIndex(0) }, IoId::NOTHING, out);
+            self.answer(
+                asked,
+                Body::HeartbeatAck { tail: index, matched: LogIndex(0) },
+                IoId::NOTHING,
+                out,
+            );
         }
     }
 
-    /// Takes a question. It gets only one answer, because the ordinary heartbeat of its round is answered as well, and a short
-    /// queue would always drop the last of three.
+    /// Takes a question. It gets only one answer, because the ordinary heartbeat of its round is
+    /// answered as well, and a short queue would always drop the last of three.
     #[cold]
-    pub(super) fn on_question(&mut self, now: LocalTime, asked: Envelope, index: LogIndex, out: &mut impl Output) {
+    pub(super) fn on_question(
+        &mut self,
+        now: LocalTime,
+        asked: Envelope,
+        index: LogIndex,
+        out: &mut impl Output,
+    ) {
         if self.take_heartbeat(now, &asked, index, out).is_some() {
             self.readiness.question = Some((asked, index));
             self.answer_if_applied(out);

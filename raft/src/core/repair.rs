@@ -1,6 +1,8 @@
-//! Damaged entries: asking other members for payloads that this disk has lost, and helping others in the same way.
+//! Damaged entries: asking other members for payloads that this disk has lost, and helping others
+//! in the same way.
 //!
-//! Term and index determine an entry's payload, so every member that has the entry can help, whatever its role.
+//! Term and index determine an entry's payload, so every member that has the entry can help,
+//! whatever its role.
 //!
 //! ```text
 //!  a member with damaged entries                  another member
@@ -9,19 +11,22 @@
 //!    writes the payloads to its disk
 //! ```
 //!
-//! A follower asks its leader. Without a leader, it asks all members at each election timeout. While the payload of an
-//! uncommitted entry is lost, the follower acknowledges only the entries before it. If nobody helps with an entry that the node has
-//! applied already, its own snapshot replaces the entry.
+//! A follower asks its leader. Without a leader, it asks all members at each election timeout.
+//! While the payload of an uncommitted entry is lost, the follower acknowledges only the entries
+//! before it. If nobody helps with an entry that the node has applied already, its own snapshot
+//! replaces the entry.
 //!
-//! A leader must serve every entry, so a node with a damaged log leaves campaigning to others at first. If nobody leads for long, the
-//! others may lack entries that it has. It then campaigns, and asks for the payloads before it leads. If a quorum lacks an entry, the
-//! candidate removes it from its own log and everything after it: it was never committed. It never will be, because these members have
-//! reached the candidate's term, and accept nothing from earlier leaders. A damaged entry that neither exists elsewhere nor is lacked
-//! by a quorum may be committed, so the candidate waits for the other members. A node does not campaign either if a damaged entry may
-//! name the members, because it does not know whose votes count.
+//! A leader must serve every entry, so a node with a damaged log leaves campaigning to others at
+//! first. If nobody leads for long, the others may lack entries that it has. It then campaigns, and
+//! asks for the payloads before it leads. If a quorum lacks an entry, the candidate removes it from
+//! its own log and everything after it: it was never committed. It never will be, because these
+//! members have reached the candidate's term, and accept nothing from earlier leaders. A damaged
+//! entry that neither exists elsewhere nor is lacked by a quorum may be committed, so the candidate
+//! waits for the other members. A node does not campaign either if a damaged entry may name the
+//! members, because it does not know whose votes count.
 //!
-//! Not here: writing the payloads ([`crate::store`]); a snapshot in place of entries that the leader has purged
-//! ([`super::snapshots`]).
+//! Not here: writing the payloads ([`crate::store`]); a snapshot in place of entries that the
+//! leader has purged ([`super::snapshots`]).
 
 use std::mem::take;
 
@@ -33,7 +38,8 @@ use crate::message::{Body, Envelope};
 use crate::observation::Observation;
 use crate::types::{IoId, LocalTime, LogId, LogIndex, NodeId};
 
-/// The number of unanswered requests after which a follower also asks for a snapshot, and a node without a leader campaigns.
+/// The number of unanswered requests after which a follower also asks for a snapshot, and a node
+/// without a leader campaigns.
 const TIMEOUT: u32 = 3;
 
 /// Requests for payloads: this node's own, and those of other members.
@@ -55,18 +61,27 @@ pub(super) struct Repairs {
 }
 
 impl Core {
-    /// Asks for the next damaged entry: the leader that has sent this heartbeat, or all members if there is none.
+    /// Asks for the next damaged entry: the leader that has sent this heartbeat, or all members if
+    /// there is none.
     #[cold]
-    pub(super) fn seek(&mut self, now: LocalTime, heartbeat: Option<Envelope>, out: &mut impl Output) {
+    pub(super) fn seek(
+        &mut self,
+        now: LocalTime,
+        heartbeat: Option<Envelope>,
+        out: &mut impl Output,
+    ) {
         let leader = heartbeat.map(|heartbeat| heartbeat.from.node);
         let repairs = self.repairs.get_or_insert_default();
         // A leader with many reads sends more heartbeats.
-        if leader.is_some() && repairs.asked_at.is_within_ns(self.config.timing.heartbeat_interval_ns, now) {
+        if leader.is_some()
+            && repairs.asked_at.is_within_ns(self.config.timing.heartbeat_interval_ns, now)
+        {
             return;
         }
         (repairs.asked_at, repairs.in_vain) = (now, repairs.in_vain.saturating_add(1));
         // If nobody can help with one entry, the next request is for the next one.
-        let next = self.log.lost_behind(repairs.behind).or_else(|| self.log.lost_behind(LogIndex(0)));
+        let next =
+            self.log.lost_behind(repairs.behind).or_else(|| self.log.lost_behind(LogIndex(0)));
         let Some(first) = next else { return };
         repairs.behind = first.index;
         if repairs.in_vain > TIMEOUT && self.may_replace_log(leader) {
@@ -75,14 +90,22 @@ impl Core {
         if let Some(heartbeat) = heartbeat {
             return self.ask_sender(heartbeat, first, out);
         }
-        for member in self.membership().members().into_iter().filter(|member| *member != self.config.me.node) {
+        for member in
+            self.membership().members().into_iter().filter(|member| *member != self.config.me.node)
+        {
             self.send(member, 0, 0, Body::RequestEntries { first }, IoId::NOTHING, out);
         }
     }
 
-    /// Asks the sender of a message for entries. This log may not know its incarnation, and cannot grow before it is repaired.
+    /// Asks the sender of a message for entries. This log may not know its incarnation, and cannot
+    /// grow before it is repaired.
     fn ask_sender(&self, heard: Envelope, first: LogId, out: &mut impl Output) {
-        self.answer(Envelope { session: 0, round: 0, ..heard }, Body::RequestEntries { first }, IoId::NOTHING, out);
+        self.answer(
+            Envelope { session: 0, round: 0, ..heard },
+            Body::RequestEntries { first },
+            IoId::NOTHING,
+            out,
+        );
     }
 
     /// A witness may have the only copy of its entries, until a leader says otherwise.
@@ -90,31 +113,41 @@ impl Core {
         leader.is_some() || !self.is_witness()
     }
 
-    /// Lets the node's own snapshot replace an entry that stays damaged. The state machine may have applied it before it rotted. A
-    /// snapshot may fail too, so this is repeated, ever more rarely.
+    /// Lets the node's own snapshot replace an entry that stays damaged. The state machine may have
+    /// applied it before it rotted. A snapshot may fail too, so this is repeated, ever more rarely.
     fn want_snapshot(&mut self, lost: LogId, out: &mut impl Output) {
-        let Some(repairs) = self.repairs.as_mut().filter(|_| lost.index <= self.commit && self.lacks.is_none()) else { return };
+        let Some(repairs) =
+            self.repairs.as_mut().filter(|_| lost.index <= self.commit && self.lacks.is_none())
+        else {
+            return;
+        };
         repairs.wishes = repairs.wishes.saturating_add(1);
         if repairs.wishes.is_power_of_two() {
             out.push(Effect::SnapshotWanted { covering: lost.index });
         }
     }
 
-    /// Asks for the payloads without which an elected candidate cannot lead. It leaves the next campaigns to others, because each of
-    /// its own restarts their timers.
+    /// Asks for the payloads without which an elected candidate cannot lead. It leaves the next
+    /// campaigns to others, because each of its own restarts their timers.
     pub(super) fn seek_to_lead(&mut self, now: LocalTime, out: &mut impl Output) {
         self.repairs.get_or_insert_default().in_vain = 0;
         self.seek(now, None, out);
     }
 
-    /// Returns whether the log is damaged and nobody has helped for long. A single voter has nobody to wait for.
+    /// Returns whether the log is damaged and nobody has helped for long. A single voter has nobody
+    /// to wait for.
     pub(super) fn seeks_in_vain(&self) -> bool {
         let members = self.membership();
-        let has_others = members.voters().iter().chain(members.outgoing()).any(|voter| *voter != self.config.me.node);
+        let has_others = members
+            .voters()
+            .iter()
+            .chain(members.outgoing())
+            .any(|voter| *voter != self.config.me.node);
         has_others && self.repairs.as_ref().is_some_and(|repairs| repairs.in_vain > TIMEOUT)
     }
 
-    /// The last entry up to `end` that this node may acknowledge. It has the identifiers of all of them.
+    /// The last entry up to `end` that this node may acknowledge. It has the identifiers of all of
+    /// them.
     #[inline]
     pub(super) fn vouched(&self, end: LogIndex) -> LogIndex {
         if !self.log.is_damaged() {
@@ -125,10 +158,16 @@ impl Core {
 
     /// Answers another member's request, or keeps it until the payload has been read back.
     #[cold]
-    pub(super) fn on_request_entries(&mut self, asked: Envelope, first: LogId, out: &mut impl Output) {
+    pub(super) fn on_request_entries(
+        &mut self,
+        asked: Envelope,
+        first: LogId,
+        out: &mut impl Output,
+    ) {
         let is_purged = first.index <= self.log.head().index;
         let lacks = !is_purged && !self.log.holds(first);
-        let entries = if is_purged || lacks { View::Damaged(first) } else { self.batch_from(first.index) };
+        let entries =
+            if is_purged || lacks { View::Damaged(first) } else { self.batch_from(first.index) };
         let entries = match entries {
             View::Ready(entries) => entries,
             View::Damaged(_) => Entries::default(),
@@ -167,7 +206,8 @@ impl Core {
         entries: &Entries,
         out: &mut impl Output,
     ) {
-        let lost: Vec<Entry> = entries.iter().filter(|entry| self.has_lost(entry.id)).cloned().collect();
+        let lost: Vec<Entry> =
+            entries.iter().filter(|entry| self.has_lost(entry.id)).cloned().collect();
         if let Some(last) = entries.last().filter(|_| !lost.is_empty()) {
             let repairs = self.repairs.get_or_insert_default();
             (repairs.behind, repairs.in_vain) = (last.id.index, 0);
@@ -203,13 +243,15 @@ impl Core {
         }
     }
 
-    /// Takes entries that the disk reports while the log is damaged. A segment is repaired as a whole, so the disk needs all its
-    /// lost payloads, also those that are still in memory.
+    /// Takes entries that the disk reports while the log is damaged. A segment is repaired as a
+    /// whole, so the disk needs all its lost payloads, also those that are still in memory.
     #[cold]
     pub(super) fn note_damage(&mut self, entries: &[StoredEntry], out: &mut impl Output) {
-        let damaged = || entries.iter().filter(|entry| entry.payload.is_none()).map(|entry| entry.id);
+        let damaged =
+            || entries.iter().filter(|entry| entry.payload.is_none()).map(|entry| entry.id);
         let (Some(first), Some(repairs)) = (damaged().next(), &mut self.repairs) else { return };
-        repairs.stays = (first, if repairs.stays.0 == first { repairs.stays.1.saturating_add(1) } else { 1 });
+        repairs.stays =
+            (first, if repairs.stays.0 == first { repairs.stays.1.saturating_add(1) } else { 1 });
         if repairs.stays.1 > 1 {
             if self.repairs_in_vain() && self.may_replace_log(self.leader()) {
                 self.want_snapshot(first, out);
@@ -217,7 +259,9 @@ impl Core {
             return; // The disk has got them before.
         }
         let in_memory = |id: LogId| match self.log.payload(id.index) {
-            View::Ready(payload) if self.log.holds(id) => Some(Entry { id, payload: payload.clone() }),
+            View::Ready(payload) if self.log.holds(id) => {
+                Some(Entry { id, payload: payload.clone() })
+            }
             View::Ready(_) | View::Pending | View::Damaged(_) => None,
         };
         let entries: Vec<Entry> = damaged().filter_map(in_memory).collect();
@@ -226,19 +270,26 @@ impl Core {
         }
     }
 
-    /// Returns whether the same damage has outlasted several repairs. It may be outside of the payloads.
+    /// Returns whether the same damage has outlasted several repairs. It may be outside of the
+    /// payloads.
     pub(super) fn repairs_in_vain(&self) -> bool {
         self.repairs.as_ref().is_some_and(|repairs| repairs.stays.1 > TIMEOUT)
     }
 
     /// Notes that the disk has the payloads of these entries again.
     #[cold]
-    pub(super) fn on_repaired(&mut self, now: LocalTime, repaired: &[LogId], out: &mut impl Output) {
+    pub(super) fn on_repaired(
+        &mut self,
+        now: LocalTime,
+        repaired: &[LogId],
+        out: &mut impl Output,
+    ) {
         repaired.iter().for_each(|id| out.push(Effect::Observe(Observation::Mended { id: *id })));
         self.lacks = self.lacks.filter(|lacks| !repaired.contains(lacks));
         let repairs = self.repairs.get_or_insert_default();
         (repairs.stays, repairs.wishes) = Default::default();
-        repairs.first = repairs.first.into_iter().chain(repaired.iter().copied()).min_by_key(|id| id.index);
+        repairs.first =
+            repairs.first.into_iter().chain(repaired.iter().copied()).min_by_key(|id| id.index);
         self.members.look_into(&self.log);
         if let Some(first) = repairs.first.filter(|_| !self.log.is_damaged()) {
             self.report_repair(first, out);

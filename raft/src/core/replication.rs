@@ -1,8 +1,8 @@
 //! Log replication (paper, §5.3), the leader's side: proposals, and the pipelines to the followers.
 //!
 //! A leader sends entries before its own disk has written them, and counts itself only afterwards.
-//! Not here: the follower's checks ([`super::following`]); the commit rule ([`super::commit`]); the progress of one
-//! follower ([`super::progress`]).
+//! Not here: the follower's checks ([`super::following`]); the commit rule ([`super::commit`]); the
+//! progress of one follower ([`super::progress`]).
 
 use std::iter::once;
 use std::mem::take;
@@ -37,13 +37,15 @@ impl EntryRun {
 }
 
 impl Core {
-    /// Decides on each proposal in turn. Those that are admitted share one write and one append per follower.
+    /// Decides on each proposal in turn. Those that are admitted share one write and one append per
+    /// follower.
     pub(super) fn on_propose(&mut self, proposals: &mut [Proposal], out: &mut impl Output) {
         let mut admitted = 0;
         for at in 0..proposals.len() {
             if self.decide(&proposals[at], out) {
                 if at > admitted {
-                    proposals.swap(admitted, at); // Others have their outcome; their order does not matter.
+                    // Others have their outcome; their order does not matter.
+                    proposals.swap(admitted, at);
                 }
                 admitted += 1;
             }
@@ -52,10 +54,15 @@ impl Core {
         if admitted.is_empty() {
             return;
         }
-        let entries =
-            self.append_as_leader(admitted.iter_mut().map(|proposal| Payload::Command(take(&mut proposal.command))), out);
+        let entries = self.append_as_leader(
+            admitted.iter_mut().map(|proposal| Payload::Command(take(&mut proposal.command))),
+            out,
+        );
         if let [first, .., last] = &*entries {
-            out.push(Effect::Observe(Observation::Batched { first: first.id.index, last: last.id.index }));
+            out.push(Effect::Observe(Observation::Batched {
+                first: first.id.index,
+                last: last.id.index,
+            }));
         }
         for (proposal, entry) in admitted.iter().zip(entries.iter()) {
             out.push(Effect::Proposed { ticket: proposal.ticket, id: entry.id });
@@ -80,30 +87,42 @@ impl Core {
         admitted.is_ok()
     }
 
-    /// Forwards a command to the leader, if this node follows one; false if the command must be decided here.
+    /// Forwards a command to the leader, if this node follows one; false if the command must be
+    /// decided here.
     ///
-    /// The command is sent once and not repeated. Its client may repeat it, and the session recognises the duplicate.
+    /// The command is sent once and not repeated. Its client may repeat it, and the session
+    /// recognises the duplicate.
     fn forward(&self, command: &Bytes, out: &mut impl Output) -> bool {
         let Role::Follower(Follower { leader: Some(leader), .. }) = &self.role else {
             return false;
         };
         let fits = command.len() as u64 <= self.config.limits.command_bytes_max;
-        // A node answers a forwarded command when it applies it. A removed node never does, even if it has missed its removal.
+        // A node answers a forwarded command when it applies it. A removed node never does, even if
+        // it has missed its removal.
         let forwards = self.config.forward_proposals && fits && !self.is_unfed;
         if forwards {
-            self.send(*leader, 0, 0, Body::Forward { command: command.clone() }, IoId::NOTHING, out);
+            self.send(
+                *leader,
+                0,
+                0,
+                Body::Forward { command: command.clone() },
+                IoId::NOTHING,
+                out,
+            );
         }
         forwards
     }
 
-    /// Handles a command that a follower forwarded. The leader never rejects it, because a duplicate may already be in the log.
+    /// Handles a command that a follower forwarded. The leader never rejects it, because a
+    /// duplicate may already be in the log.
     pub(super) fn on_forward(&mut self, command: Bytes, out: &mut impl Output) {
         match self.admit(command.len() as u64, out) {
             Ok(()) => {
                 let entries = self.append_as_leader(once(Payload::Command(command)), out);
                 self.replicate_run(Some(entries), out);
             }
-            // Never forwarded again: two nodes that take each other for the leader would send it back and forth.
+            // Never forwarded again: two nodes that take each other for the leader would send it
+            // back and forth.
             Err(RequestError::NotLeader { .. }) => refuse(Refusal::NotLeader, out),
             Err(RequestError::Busy) => out.push(Effect::Observe(Observation::Busy)),
             Err(_) => refuse(Refusal::Malformed, out),
@@ -126,7 +145,8 @@ impl Core {
             return Err(RequestError::Busy);
         }
         let uncommitted_bytes = leader.uncommitted_bytes.saturating_add(bytes);
-        let is_full = uncommitted_bytes.saturating_add(self.unapplied_bytes) > limits.uncommitted_bytes_max;
+        let is_full =
+            uncommitted_bytes.saturating_add(self.unapplied_bytes) > limits.uncommitted_bytes_max;
         if is_full || !self.io.admit(bytes, limits.uncommitted_bytes_max) {
             self.note_bound(Limit::UncommittedBytes, out);
             return Err(RequestError::Busy);
@@ -137,7 +157,8 @@ impl Core {
         Ok(())
     }
 
-    /// Appends payloads as one run of entries. The log, the disk and all followers share this single allocation.
+    /// Appends payloads as one run of entries. The log, the disk and all followers share this
+    /// single allocation.
     pub(super) fn append_as_leader(
         &mut self,
         payloads: impl ExactSizeIterator<Item = Payload>,
@@ -147,7 +168,8 @@ impl Core {
         let id = |at: usize| LogId { term, index: LogIndex(first.0 + at as u64) };
         let mut entries = payloads.enumerate().map(|(at, payload)| Entry { id: id(at), payload });
         let entries = match entries.len() {
-            // The common case. Moving an array is cheaper than a loop that must handle any number of entries.
+            // The common case. Moving an array is cheaper than a loop that must handle any number
+            // of entries.
             1 => entries.next().map_or_else(Entries::default, |entry| Entries::from([entry])),
             _ => entries.collect(),
         };
@@ -172,11 +194,12 @@ impl Core {
         self.replicate_run(None, out);
     }
 
-    /// Like [`Self::replicate`], but starts with a run of entries that is already in memory. Followers at the same
-    /// index share one run.
+    /// Like [`Self::replicate`], but starts with a run of entries that is already in memory.
+    /// Followers at the same index share one run.
     fn replicate_run(&mut self, at_hand: Option<Entries>, out: &mut impl Output) {
-        let mut run =
-            at_hand.and_then(|entries| Some(EntryRun::of(entries.first()?.id.index, entries))).filter(|run| self.fits(run));
+        let mut run = at_hand
+            .and_then(|entries| Some(EntryRun::of(entries.first()?.id.index, entries)))
+            .filter(|run| self.fits(run));
         self.with_followers(|core, round, followers| {
             for (node, progress) in followers {
                 core.send_entries(*node, progress, round, &mut run, out);
@@ -184,7 +207,8 @@ impl Core {
         });
     }
 
-    /// Sends one follower the entries that it may be sent. Its acknowledgement makes room for no other follower.
+    /// Sends one follower the entries that it may be sent. Its acknowledgement makes room for no
+    /// other follower.
     fn replicate_to(&mut self, node: NodeId, out: &mut impl Output) {
         self.with_followers(|core, round, followers| {
             if let Some((_, progress)) = followers.iter_mut().find(|(id, _)| *id == node) {
@@ -193,7 +217,8 @@ impl Core {
         });
     }
 
-    /// Lends out the progress of all followers, so that `work` can change it and use the rest of the core.
+    /// Lends out the progress of all followers, so that `work` can change it and use the rest of
+    /// the core.
     fn with_followers(&mut self, work: impl FnOnce(&mut Self, u64, &mut [(NodeId, Progress)])) {
         let Role::Leader(leader) = &mut self.role else {
             return;
@@ -205,7 +230,8 @@ impl Core {
         }
     }
 
-    /// Sends a follower the entries that it may be sent. `run` is the run that was sent last, to be shared if it fits.
+    /// Sends a follower the entries that it may be sent. `run` is the run that was sent last, to be
+    /// shared if it fits.
     fn send_entries(
         &mut self,
         to: NodeId,
@@ -253,7 +279,9 @@ impl Core {
     /// True if one append may carry the run: it is within the limits, or it has a single entry.
     fn fits(&self, run: &EntryRun) -> bool {
         let limits = &self.config.limits;
-        run.entries.len() == 1 || run.entries.len() <= limits.append_entries_max as usize && run.bytes <= limits.append_bytes_max
+        run.entries.len() == 1
+            || run.entries.len() <= limits.append_entries_max as usize
+                && run.bytes <= limits.append_bytes_max
     }
 
     pub(super) const fn room(&self) -> Room {
@@ -269,19 +297,26 @@ impl Core {
         } else if entries.len() >= self.config.limits.append_entries_max as usize {
             Some(Limit::AppendEntries)
         } else {
-            // If the next payload is not in memory, the batch ended because of that, and not by a limit.
+            // If the next payload is not in memory, the batch ended because of that, and not by a
+            // limit.
             matches!(self.log.payload(end.next()), View::Ready(_)).then_some(Limit::AppendBytes)
         }
     }
 
     /// Counts the limits that begin to delay a follower.
-    fn note_pipeline(&mut self, progress: &mut Progress, bound: [Option<Limit>; 2], out: &mut impl Output) {
+    fn note_pipeline(
+        &mut self,
+        progress: &mut Progress,
+        bound: [Option<Limit>; 2],
+        out: &mut impl Output,
+    ) {
         if bound == progress.bound {
             return; // The common case, mostly without any limit.
         }
         for (limit, before) in bound.into_iter().zip(progress.bound) {
             if let Some(limit) = limit.filter(|limit| Some(*limit) != before) {
-                self.bound.release(limit); // It may bind for another follower already. For this one it begins now.
+                // It may bind for another follower already. For this one it begins now.
+                self.bound.release(limit);
                 self.note_bound(limit, out);
             }
         }
@@ -295,31 +330,49 @@ impl Core {
         run
     }
 
-    fn send_append(&self, to: NodeId, progress: &mut Progress, round: u64, run: &EntryRun, out: &mut impl Output) {
+    fn send_append(
+        &self,
+        to: NodeId,
+        progress: &mut Progress,
+        round: u64,
+        run: &EntryRun,
+        out: &mut impl Output,
+    ) {
         let prev = run.from.prev();
         let prev = LogId { term: self.log.term_at(prev).unwrap_or_default(), index: prev };
-        progress.sent(Sent { end: run.entries.last().map_or(prev.index, |entry| entry.id.index), bytes: run.bytes });
+        progress.sent(Sent {
+            end: run.entries.last().map_or(prev.index, |entry| entry.id.index),
+            bytes: run.bytes,
+        });
         let body = Body::Append { prev, entries: run.entries.clone(), commit: self.commit };
         self.send(to, progress.session, round, body, IoId::NOTHING, out);
     }
 
-    pub(super) fn on_appended(&mut self, now: LocalTime, answer: Envelope, matched: LogIndex, out: &mut impl Output) {
+    pub(super) fn on_appended(
+        &mut self,
+        now: LocalTime,
+        answer: Envelope,
+        matched: LogIndex,
+        out: &mut impl Output,
+    ) {
         self.note_matched(answer, matched, out);
         self.acknowledge_round(now, answer.from.node, answer.round, out);
         self.replicate_to(answer.from.node, out);
         self.continue_transfer(now, out);
     }
 
-    /// Notes an acknowledgement, which is true in every session of its term, unless the follower has lost entries since.
-    /// Impossible ones are refused earlier ([`super::validation`]).
+    /// Notes an acknowledgement, which is true in every session of its term, unless the follower
+    /// has lost entries since. Impossible ones are refused earlier ([`super::validation`]).
     fn note_matched(&mut self, answer: Envelope, matched: LogIndex, out: &mut impl Output) {
         let Role::Leader(leader) = &mut self.role else { return };
         let Some(progress) = leader.progress_mut(answer.from.node) else { return };
         if progress.precedes_loss(answer.session) {
             return;
         }
-        // An acknowledgement without news can still be the answer to a probe or a snapshot, but only within the same session.
-        let is_awaited = matched == progress.next.prev() || progress.snapshot().is_some_and(|last| last.index == matched);
+        // An acknowledgement without news can still be the answer to a probe or a snapshot, but
+        // only within the same session.
+        let is_awaited = matched == progress.next.prev()
+            || progress.snapshot().is_some_and(|last| last.index == matched);
         let answers_probe = answer.session == progress.session && is_awaited;
         if matched > progress.matched || answers_probe {
             progress.appended(matched);
@@ -330,7 +383,13 @@ impl Core {
     }
 
     #[cold]
-    pub(super) fn on_rejected(&mut self, answer: Envelope, prev: LogIndex, hint: LogId, out: &mut impl Output) {
+    pub(super) fn on_rejected(
+        &mut self,
+        answer: Envelope,
+        prev: LogIndex,
+        hint: LogId,
+        out: &mut impl Output,
+    ) {
         let snapshot = self.snapshot_for(answer.from.node);
         let Role::Leader(leader) = &mut self.role else { return };
         let Some(progress) = leader.progress_mut(answer.from.node) else { return };
@@ -342,12 +401,20 @@ impl Core {
             refuse(Refusal::Malformed, out); // Each log begins there.
             return;
         }
-        // Its disk has lost them, or the earlier process of a renewed member has answered for the empty folder.
+        // Its disk has lost them, or the earlier process of a renewed member has answered for the
+        // empty folder.
         let has_lost = prev <= progress.matched;
-        mutant!(self.config, MatchNeverLowered, has_lost = has_lost && !self.members.current.is_voter(answer.from.node));
+        mutant!(
+            self.config,
+            MatchNeverLowered,
+            has_lost = has_lost && !self.members.current.is_voter(answer.from.node)
+        );
         if has_lost {
             let acknowledged = progress.forget_matched();
-            out.push(Effect::Observe(Observation::FollowerLostEntries { follower: answer.from.node, acknowledged }));
+            out.push(Effect::Observe(Observation::FollowerLostEntries {
+                follower: answer.from.node,
+                acknowledged,
+            }));
         }
         let is_purged = prev <= self.log.head().index;
         mutant!(self.config, SnapshotNeverSent, is_purged = false);
@@ -357,22 +424,27 @@ impl Core {
             self.replicate(out);
             return;
         }
-        let bound = LogId { term: hint.term, index: hint.index.min(prev.prev()).min(progress.next.prev()) };
+        let bound =
+            LogId { term: hint.term, index: hint.index.min(prev.prev()).min(progress.next.prev()) };
         let agreed_at_most = self.log.last_not_above(bound).index;
         mutant!(
             self.config,
             BoundedBacktracking,
-            agreed_at_most = if prev.0 - agreed_at_most.0 > 50 { self.log.last().index } else { agreed_at_most }
+            agreed_at_most =
+                if prev.0 - agreed_at_most.0 > 50 { self.log.last().index } else { agreed_at_most }
         );
         progress.probe_behind(agreed_at_most);
         mutant!(self.config, RejectionAcknowledges, progress.matched = progress.next.prev());
         self.replicate(out);
     }
 
-    /// Returns whether an answer to a heartbeat has no news, and comes from a follower that a snapshot must still repair.
+    /// Returns whether an answer to a heartbeat has no news, and comes from a follower that a
+    /// snapshot must still repair.
     fn repairs(&mut self, follower: NodeId, matched: LogIndex) -> bool {
         let Role::Leader(leader) = &mut self.role else { return false };
-        leader.progress_mut(follower).is_some_and(|progress| progress.continues_repair() && matched <= progress.matched)
+        leader
+            .progress_mut(follower)
+            .is_some_and(|progress| progress.continues_repair() && matched <= progress.matched)
             && self.has_snapshot_for(follower)
     }
 
@@ -395,16 +467,26 @@ impl Core {
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
-        leader.progress_mut(answer.from.node).filter(|_| !repairs).into_iter().for_each(Progress::end_repair_if_over);
+        leader
+            .progress_mut(answer.from.node)
+            .filter(|_| !repairs)
+            .into_iter()
+            .for_each(Progress::end_repair_if_over);
         mutant!(self.config, OvertakenAppendsResent, {
-            if let Some(progress) = leader.progress_mut(answer.from.node).filter(|progress| progress.session == answer.session) {
+            if let Some(progress) = leader
+                .progress_mut(answer.from.node)
+                .filter(|progress| progress.session == answer.session)
+            {
                 progress.heartbeat_answered(answer.round, tail);
             }
         });
         let round = leader.round;
-        // Half an interval, because the answers to two heartbeats may arrive closer together than those have left.
+        // Half an interval, because the answers to two heartbeats may arrive closer together than
+        // those have left.
         let interval_ns = self.config.timing.heartbeat_interval_ns / 2;
-        if let Some(progress) = leader.progress_mut(answer.from.node).filter(|progress| progress.session == answer.session)
+        if let Some(progress) = leader
+            .progress_mut(answer.from.node)
+            .filter(|progress| progress.session == answer.session)
             && let Some(missing) = progress.compare_tail(answer.round, tail, now, interval_ns)
             && progress.next > self.log.head().index
         {
@@ -415,8 +497,8 @@ impl Core {
             self.send(answer.from.node, answer.session, round, check, IoId::NOTHING, out);
         }
         self.acknowledge_round(now, answer.from.node, answer.round, out);
-        // This sends something if a probe is due, if the answer made room in a pipeline, or if a missing payload has
-        // been read back.
+        // This sends something if a probe is due, if the answer made room in a pipeline, or if a
+        // missing payload has been read back.
         self.replicate(out);
     }
 }

@@ -15,8 +15,9 @@
 //!         a higher term, no quorum heard for an election timeout, or a stalled disk
 //! ```
 //!
-//! Only the step to candidate raises the term. Without pre-vote, a timeout leads straight to it. A follower has no progress
-//! table, a leader has no election deadline, and a candidate knows no leader, so none of these can be read by mistake.
+//! Only the step to candidate raises the term. Without pre-vote, a timeout leads straight to it. A
+//! follower has no progress table, a leader has no election deadline, and a candidate knows no
+//! leader, so none of these can be read by mistake.
 //! Read next: [`super::pre_vote`].
 
 use std::collections::VecDeque;
@@ -61,8 +62,9 @@ pub struct Follower {
 
 /// An append that was rejected because entries before it are missing.
 ///
-/// Later appends of the same stream miss the same entries, and one rejection is enough to open the next session. So
-/// they are counted and not answered, except for one in [`Gap::ANSWERED_EVERY`], because a rejection may get lost.
+/// Later appends of the same stream miss the same entries, and one rejection is enough to open the
+/// next session. So they are counted and not answered, except for one in [`Gap::ANSWERED_EVERY`],
+/// because a rejection may get lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Gap {
     session: u32,
@@ -115,7 +117,8 @@ pub struct Candidate {
     pub granted: Vec<NodeId>,
     /// The write of the vote for itself. The vote counts when this write is durable.
     pub own_vote: IoId,
-    /// A damaged entry of its own, and the members that lack it in this term, each once ([`super::repair`]).
+    /// A damaged entry of its own, and the members that lack it in this term, each once
+    /// ([`super::repair`]).
     pub lacking: (LogId, Vec<NodeId>),
     /// The time to try again.
     pub election_at: LocalTime,
@@ -140,7 +143,8 @@ pub struct Leader {
     pub uncommitted_bytes: u64,
     /// The time for which nobody else can lead.
     pub lease: Lease,
-    /// Set while the leadership is being handed over. Commands must wait once the successor is ready.
+    /// Set while the leadership is being handed over. Commands must wait once the successor is
+    /// ready.
     pub handover: Option<Handover>,
     /// The membership change that is in flight.
     pub plan: Option<Plan>,

@@ -1,5 +1,5 @@
-//! Snapshots, as far as consensus is concerned: purging the log's head, and a follower that needs a part of the log that is
-//! gone.
+//! Snapshots, as far as consensus is concerned: purging the log's head, and a follower that needs a
+//! part of the log that is gone.
 //!
 //! ```text
 //!  leader                                        follower
@@ -10,17 +10,19 @@
 //!                                    <----------   Appended { matched: the snapshot's last entry }
 //! ```
 //!
-//! A follower also asks for a snapshot if it cannot apply a committed entry whose payload is damaged on its disk, and the leader does
-//! not give it the entry, or its disk cannot be repaired ([`super::repair`]). Its answers to heartbeats then come with a
-//! `SnapshotAck` that names the entry by its index. So does a follower whose snapshot is damaged, because nothing else has the
-//! entries before its log. It votes, and does not campaign. An entry that cannot be repaired need not be known as committed: the
-//! leader sends the snapshot once it has applied that entry.
+//! A follower also asks for a snapshot if it cannot apply a committed entry whose payload is
+//! damaged on its disk, and the leader does not give it the entry, or its disk cannot be repaired
+//! ([`super::repair`]). Its answers to heartbeats then come with a `SnapshotAck` that names the
+//! entry by its index. So does a follower whose snapshot is damaged, because nothing else has the
+//! entries before its log. It votes, and does not campaign. An entry that cannot be repaired need
+//! not be known as committed: the leader sends the snapshot once it has applied that entry.
 //!
-//! A follower may tell with a `SnapshotRoom` that it takes more parts before it has answered the first one. Otherwise one part is in
-//! flight. Parts are sent again if heartbeats are answered for long and the parts are not.
+//! A follower may tell with a `SnapshotRoom` that it takes more parts before it has answered the
+//! first one. Otherwise one part is in flight. Parts are sent again if heartbeats are answered for
+//! long and the parts are not.
 //!
-//! A purge is a write of the persistent stream. On a follower that takes a snapshot over, it is the moment at which the
-//! snapshot counts: all promises of the node wait for the writes before them.
+//! A purge is a write of the persistent stream. On a follower that takes a snapshot over, it is the
+//! moment at which the snapshot counts: all promises of the node wait for the writes before them.
 //! Not here: files and state machines ([`crate::node`]).
 
 use super::progress::Progress;
@@ -79,41 +81,63 @@ pub enum SnapshotInput {
 
 #[doc(hidden)]
 impl Core {
-    pub(super) fn on_snapshot_input(&mut self, now: LocalTime, input: SnapshotInput, out: &mut impl Output) {
+    pub(super) fn on_snapshot_input(
+        &mut self,
+        now: LocalTime,
+        input: SnapshotInput,
+        out: &mut impl Output,
+    ) {
         match input {
             SnapshotInput::Kept { last, purge_to } => {
                 self.snapshot = self.snapshot.max(last);
                 let through = purge_to.min(last.index).min(self.io.log.index);
                 if let Role::Leader(leader) = &mut self.role {
-                    leader.followers.iter_mut().for_each(|(_, progress)| progress.compare_lag(through, self.log.last().index));
+                    leader.followers.iter_mut().for_each(|(_, progress)| {
+                        progress.compare_lag(through, self.log.last().index)
+                    });
                 }
                 let through = through.min(self.needed_after(now));
-                if let Some(through) = self.log.id_at(through).filter(|_| through > self.log.head().index) {
+                if let Some(through) =
+                    self.log.id_at(through).filter(|_| through > self.log.head().index)
+                {
                     self.purge(through, out);
                 }
             }
             SnapshotInput::Read { to, part } => self.send_part(to, part, out),
             SnapshotInput::Written { asked, last, offset } => {
                 if asked.term == self.hard.term {
-                    self.answer(asked, Body::SnapshotAck { last, offset, damaged: false }, IoId::NOTHING, out);
+                    self.answer(
+                        asked,
+                        Body::SnapshotAck { last, offset, damaged: false },
+                        IoId::NOTHING,
+                        out,
+                    );
                 }
             }
             SnapshotInput::Damaged { asked, last } => {
                 if asked.term == self.hard.term {
-                    self.answer(asked, Body::SnapshotAck { last, offset: 0, damaged: true }, IoId::NOTHING, out);
+                    self.answer(
+                        asked,
+                        Body::SnapshotAck { last, offset: 0, damaged: true },
+                        IoId::NOTHING,
+                        out,
+                    );
                 }
             }
-            SnapshotInput::Restored { asked, last, hash } => self.take_over(now, asked, last, hash, out),
+            SnapshotInput::Restored { asked, last, hash } => {
+                self.take_over(now, asked, last, hash, out)
+            }
         }
     }
 
-    /// Lets leaders send parts of a snapshot before the ones before are answered, up to so many bytes. By default, they send one
-    /// part at a time.
+    /// Lets leaders send parts of a snapshot before the ones before are answered, up to so many
+    /// bytes. By default, they send one part at a time.
     pub const fn take_parts_ahead(&mut self, bytes: u64) {
         self.parts_ahead_bytes = bytes;
     }
 
-    /// Offers followers another snapshot than the newest one, which cannot be read. The log must hold its last entry.
+    /// Offers followers another snapshot than the newest one, which cannot be read. The log must
+    /// hold its last entry.
     pub(crate) const fn offer_snapshot(&mut self, last: LogId) {
         self.snapshot = last;
     }
@@ -124,8 +148,8 @@ impl Core {
         self.lacks = Some(id);
     }
 
-    /// Starts a node whose log has lost its head, and whose snapshot of that part is damaged. It can get another one only from a
-    /// leader. `header` is the damaged one's, as the log names it.
+    /// Starts a node whose log has lost its head, and whose snapshot of that part is damaged. It
+    /// can get another one only from a leader. `header` is the damaged one's, as the log names it.
     #[cold]
     pub fn lack_state(&mut self, header: &SnapshotHeader, out: &mut impl Output) {
         self.know_members(header.last.index, &header.members);
@@ -134,7 +158,8 @@ impl Core {
         out.push(Effect::Observe(Observation::StateLost { last: header.last }));
     }
 
-    /// Returns whether the node needs a snapshot, because its state machine lacks entries that its log has no more.
+    /// Returns whether the node needs a snapshot, because its state machine lacks entries that its
+    /// log has no more.
     #[must_use]
     pub fn lacks_state(&self) -> bool {
         self.lacks.is_some_and(|lacks| lacks.index <= self.log.head().index)
@@ -146,29 +171,44 @@ impl Core {
         self.shipments().any(|(_, sent, _)| sent == last)
     }
 
-    /// The snapshots that this leader sends: the follower, the last entry, and the bytes that have arrived.
+    /// The snapshots that this leader sends: the follower, the last entry, and the bytes that have
+    /// arrived.
     pub fn shipments(&self) -> impl Iterator<Item = (NodeId, LogId, u64)> + '_ {
         let leader = if let Role::Leader(leader) = &self.role { Some(leader) } else { None };
         let followers = leader.into_iter().flat_map(|leader| &leader.followers);
-        followers.filter_map(|(to, progress)| progress.shipment().map(|(last, bytes)| (*to, last, bytes)))
+        followers.filter_map(|(to, progress)| {
+            progress.shipment().map(|(last, bytes)| (*to, last, bytes))
+        })
     }
 
-    /// Those whose first part was sent several times in vain, although the follower answers heartbeats.
+    /// Those whose first part was sent several times in vain, although the follower answers
+    /// heartbeats.
     pub(crate) fn ignored_transfers(&self) -> impl Iterator<Item = (NodeId, LogId)> + '_ {
-        let is_ignored =
-            |to| matches!(&self.role, Role::Leader(leader) if leader.progress(to).is_some_and(Progress::ignores_snapshot));
+        let is_ignored = |to| {
+            matches!(
+                &self.role,
+                Role::Leader(leader) if leader.progress(to).is_some_and(Progress::ignores_snapshot)
+            )
+        };
         self.shipments().filter(move |(to, ..)| is_ignored(*to)).map(|(to, last, _)| (to, last))
     }
 
-    /// An index after which the log is still needed: followers that receive a snapshot, or have just got one, continue there. Those
-    /// that are not heard any more or cannot store it do not count, or the log would grow for ever.
+    /// An index after which the log is still needed: followers that receive a snapshot, or have
+    /// just got one, continue there. Those that are not heard any more or cannot store it do not
+    /// count, or the log would grow for ever.
     fn needed_after(&self, now: LocalTime) -> LogIndex {
         let Role::Leader(leader) = &self.role else { return LogIndex(u64::MAX) };
         let span_ns = self.config.timing.election_timeout_max_ns;
-        let heard = leader.followers.iter().filter(|(_, progress)| progress.heard_at.is_within_ns(span_ns, now));
+        let heard = leader
+            .followers
+            .iter()
+            .filter(|(_, progress)| progress.heard_at.is_within_ns(span_ns, now));
         let going_on = heard.filter(|(_, progress)| !progress.is_stuck());
         let behind = |progress: &Progress| {
-            progress.snapshot().map(|last| last.index).or(progress.catches_up().then_some(progress.matched))
+            progress
+                .snapshot()
+                .map(|last| last.index)
+                .or(progress.catches_up().then_some(progress.matched))
         };
         going_on.filter_map(|(_, progress)| behind(progress)).min().unwrap_or(LogIndex(u64::MAX))
     }
@@ -183,13 +223,23 @@ impl Core {
         out.push(Effect::Purge { id, through });
     }
 
-    /// Takes a snapshot over that covers more than the node has committed, or a damaged entry. A log that lacks its last entry begins
-    /// anew after it.
-    fn take_over(&mut self, now: LocalTime, asked: Option<Envelope>, last: LogId, hash: u64, out: &mut impl Output) {
+    /// Takes a snapshot over that covers more than the node has committed, or a damaged entry. A
+    /// log that lacks its last entry begins anew after it.
+    fn take_over(
+        &mut self,
+        now: LocalTime,
+        asked: Option<Envelope>,
+        last: LogId,
+        hash: u64,
+        out: &mut impl Output,
+    ) {
         if !matches!(self.role, Role::Follower(_)) && last.index > self.commit {
-            return; // The node has campaigned meanwhile, with its present log. The next leader will feed it again.
+            // The node has campaigned meanwhile, with its present log. The next leader will feed it
+            // again.
+            return;
         }
-        // A crash may take the term from the log, and leave a snapshot or a database with entries of that term.
+        // A crash may take the term from the log, and leave a snapshot or a database with entries
+        // of that term.
         if last.term > self.hard.term {
             self.adopt_term(now, last.term, out);
         }
@@ -199,13 +249,18 @@ impl Core {
         if last.index > self.commit {
             self.persist_hard_state_if_changed(out);
             let is_known = self.log.holds(last);
-            mutant!(self.config, SnapshotKeepsConflicts, is_known = is_known || last.index <= self.log.last().index);
+            mutant!(
+                self.config,
+                SnapshotKeepsConflicts,
+                is_known = is_known || last.index <= self.log.last().index
+            );
             if !is_known {
                 if last.index <= self.log.last().index {
                     self.truncate(last.index.prev(), out);
                 }
                 out.push(Effect::Observe(Observation::LogReplaced { last, hash }));
-                // Entries that are still being written count no more. Nothing of the new log is durable before the purge.
+                // Entries that are still being written count no more. Nothing of the new log is
+                // durable before the purge.
                 self.io.marks.iter_mut().for_each(|(_, mark)| *mark = LogId::default());
                 self.io.log = LogId::default();
                 self.purge(last, out);
@@ -222,11 +277,17 @@ impl Core {
                 (follower.tail, follower.gap) = (follower.tail.max(last.index), None);
                 follower.heard_at = now;
             }
-            self.answer(asked, Body::Appended { matched: last.index }, self.everything_so_far(), out);
+            self.answer(
+                asked,
+                Body::Appended { matched: last.index },
+                self.everything_so_far(),
+                out,
+            );
         }
     }
 
-    /// Reports the entries after a snapshot that replaced a damaged one, unless there is another damaged one.
+    /// Reports the entries after a snapshot that replaced a damaged one, unless there is another
+    /// damaged one.
     #[cold]
     pub(super) fn report_repair(&self, last: LogId, out: &mut impl Output) {
         let behind = || self.log.iter().filter(|(id, _)| id.index > last.index);
@@ -242,11 +303,18 @@ impl Core {
 
     /// A follower's side: a part of the leader's snapshot.
     #[cold]
-    pub(super) fn on_part(&mut self, now: LocalTime, asked: Envelope, part: Box<SnapshotPart>, out: &mut impl Output) {
+    pub(super) fn on_part(
+        &mut self,
+        now: LocalTime,
+        asked: Envelope,
+        part: Box<SnapshotPart>,
+        out: &mut impl Output,
+    ) {
         if !self.follow(now, asked.from.node, out) {
             return;
         }
-        let is_known = part.last.index <= self.commit && self.lacks.is_none_or(|lacks| lacks.index > part.last.index);
+        let is_known = part.last.index <= self.commit
+            && self.lacks.is_none_or(|lacks| lacks.index > part.last.index);
         mutant!(self.config, OldSnapshotInstalled, is_known = false);
         if is_known {
             // The follower got these entries meanwhile. They are committed, so both logs have them.
@@ -264,7 +332,13 @@ impl Core {
 
     /// The leader's side: the follower takes several parts at a time.
     #[cold]
-    pub(super) fn on_snapshot_room(&mut self, answer: Envelope, last: LogId, bytes: u64, out: &mut impl Output) {
+    pub(super) fn on_snapshot_room(
+        &mut self,
+        answer: Envelope,
+        last: LogId,
+        bytes: u64,
+        out: &mut impl Output,
+    ) {
         let bytes = bytes.min(self.config.limits.inflight_bytes_max);
         let Role::Leader(leader) = &mut self.role else { return };
         let Some(progress) = leader.progress_mut(answer.from.node) else { return };
@@ -296,7 +370,8 @@ impl Core {
                 progress.begin_repair(newest);
                 self.replicate(out);
             } else {
-                // The newest snapshot stays on offer for others, because the state machine may refuse the next one.
+                // The newest snapshot stays on offer for others, because the state machine may
+                // refuse the next one.
                 out.push(Effect::SnapshotWanted { covering });
             }
             return;
@@ -321,12 +396,18 @@ impl Core {
     pub(super) fn ask_for_snapshot(&self, asked: Envelope, out: &mut impl Output) {
         let stays_damaged = self.seeks_in_vain() || self.repairs_in_vain();
         let lacks = self.lacks.filter(|_| self.lacks_state() || stays_damaged);
-        // It does not acknowledge a damaged entry, so it never learns that the others have committed that one.
+        // It does not acknowledge a damaged entry, so it never learns that the others have
+        // committed that one.
         let blocks = || self.log.lost_behind(self.commit).filter(|_| stays_damaged);
         if let Some(lacks) = lacks.or_else(blocks) {
             // Without a term, nobody takes it for a snapshot that was damaged on its way.
             let last = LogId { term: Term(0), ..lacks };
-            self.answer(asked, Body::SnapshotAck { last, offset: 0, damaged: true }, IoId::NOTHING, out);
+            self.answer(
+                asked,
+                Body::SnapshotAck { last, offset: 0, damaged: true },
+                IoId::NOTHING,
+                out,
+            );
         }
     }
 

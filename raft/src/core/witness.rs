@@ -1,20 +1,22 @@
 //! Voters without a state machine (thesis, §11.7.2).
 //!
-//! A witness votes, and keeps the last part of the log. So a cluster of two replicas and a witness continues if one of the three is
-//! lost, with the disks and the work of two.
+//! A witness votes, and keeps the last part of the log. So a cluster of two replicas and a witness
+//! continues if one of the three is lost, with the disks and the work of two.
 //!
-//! After such a loss, only the witness may have the last entries. Then nobody else can be elected. So the witness leads, takes no
-//! commands, and sends its log to the others. The first one that has the whole log takes over, as in a [leadership
-//! transfer](super::handover). The witness adds no entry, not even a no-op. So a replica that comes back with the same log can be
-//! elected as well.
+//! After such a loss, only the witness may have the last entries. Then nobody else can be elected.
+//! So the witness leads, takes no commands, and sends its log to the others. The first one that has
+//! the whole log takes over, as in a [leadership transfer](super::handover). The witness adds no
+//! entry, not even a no-op. So a replica that comes back with the same log can be elected as well.
 //!
-//! A snapshot for a witness has no state, and a snapshot of a witness helps nobody else. So a witness keeps each entry until every
-//! quorum has a replica with it. The heartbeats of a witness's replication session name no later commit than that.
-//! If there is a later one, a second heartbeat with the session 0 names it.
+//! A snapshot for a witness has no state, and a snapshot of a witness helps nobody else. So a
+//! witness keeps each entry until every quorum has a replica with it. The heartbeats of a witness's
+//! replication session name no later commit than that. If there is a later one, a second heartbeat
+//! with the session 0 names it.
 //!
-//! A full or damaged disk may still cost a witness such entries. A replica that lacks them must then wait for another replica.
-//! The witness steps down after some time and lets others try.
-//! Not here: the sets of members ([`crate::membership`]), the state machine that is left out ([`crate::applier`]).
+//! A full or damaged disk may still cost a witness such entries. A replica that lacks them must
+//! then wait for another replica. The witness steps down after some time and lets others try.
+//! Not here: the sets of members ([`crate::membership`]), the state machine that is left out
+//! ([`crate::applier`]).
 
 use super::role::Role;
 use super::{Core, Output, quorum};
@@ -36,15 +38,16 @@ const TIMEOUTS: u64 = 4;
 
 #[doc(hidden)]
 impl Core {
-    /// True if this node is a witness by its log, committed or not, or was one when it was removed. It may still be needed as a
-    /// leader then.
+    /// True if this node is a witness by its log, committed or not, or was one when it was removed.
+    /// It may still be needed as a leader then.
     #[inline]
     #[must_use]
     pub fn is_witness(&self) -> bool {
         self.members.is_witness(self.config.me.node)
     }
 
-    /// True if the log's members are from before this node's incarnation. It may be another kind of member than they say.
+    /// True if the log's members are from before this node's incarnation. It may be another kind of
+    /// member than they say.
     pub(crate) fn is_ahead_of_members(&self) -> bool {
         self.members.incarnation(self.config.me.node) < self.config.me.incarnation
     }
@@ -59,22 +62,27 @@ impl Core {
     #[cold]
     fn has_led_for_long(&self) -> bool {
         let timing = &self.config.timing;
-        let rounds = timing.election_timeout_max_ns.saturating_mul(TIMEOUTS) / timing.heartbeat_interval_ns.max(1);
+        let rounds = timing.election_timeout_max_ns.saturating_mul(TIMEOUTS)
+            / timing.heartbeat_interval_ns.max(1);
         matches!(&self.role, Role::Leader(leader) if leader.round > rounds)
     }
 
-    /// Lets another voter take over that has the whole log, if this leader is a witness. Such voters take turns, because one may be
-    /// unable to lead. A turn lasts for an election timeout: replicas that campaign together split the votes.
+    /// Lets another voter take over that has the whole log, if this leader is a witness. Such
+    /// voters take turns, because one may be unable to lead. A turn lasts for an election timeout:
+    /// replicas that campaign together split the votes.
     #[cold]
     pub(super) fn leave_to_replica(&mut self, now: LocalTime, out: &mut impl Output) {
         let span_ns = self.config.timing.election_timeout_min_ns;
         if !self.witness.ordered.is_some_and(|(_, at)| at.is_within_ns(span_ns, now)) {
             let before = self.witness.ordered.map(|(node, _)| node);
-            let able = self.candidates(now, None).into_iter().filter(|node| self.has_whole_log(*node));
+            let able =
+                self.candidates(now, None).into_iter().filter(|node| self.has_whole_log(*node));
             let Some(next) = able.min_by_key(|node| (Some(*node) <= before, *node)) else { return };
             self.witness.ordered = Some((next, now));
         }
-        if let Some((to, _)) = self.witness.ordered.filter(|(to, _)| !self.candidates(now, Some(*to)).is_empty()) {
+        if let Some((to, _)) =
+            self.witness.ordered.filter(|(to, _)| !self.candidates(now, Some(*to)).is_empty())
+        {
             self.order_to_take_over(to, out);
         }
     }
@@ -85,7 +93,11 @@ impl Core {
         let (since, members) = self.present_members();
         let replicated = self.replicated_among(members);
         // A change that is not committed may be lost with this leader.
-        if since > self.commit { replicated.min(self.replicated_among(self.members_at(self.commit))) } else { replicated }
+        if since > self.commit {
+            replicated.min(self.replicated_among(self.members_at(self.commit)))
+        } else {
+            replicated
+        }
     }
 
     #[inline]
@@ -105,10 +117,15 @@ impl Core {
             stored.sort_unstable();
             stored.get(quorum::majority(voters.len()) - 1).copied()
         };
-        [members.voters(), members.outgoing()].into_iter().filter_map(of_worst_quorum).min().unwrap_or_default()
+        [members.voters(), members.outgoing()]
+            .into_iter()
+            .filter_map(of_worst_quorum)
+            .min()
+            .unwrap_or_default()
     }
 
-    /// Returns whether a member is a witness, or stays one if a change that is not committed is lost.
+    /// Returns whether a member is a witness, or stays one if a change that is not committed is
+    /// lost.
     pub(super) fn may_be_witness(&self, node: NodeId) -> bool {
         self.membership().is_witness(node) || self.members_at(self.commit).is_witness(node)
     }
@@ -121,18 +138,21 @@ impl Core {
         }
     }
 
-    /// The index after which a witness must keep its log, because replicas may lack these entries. `None` on a replica.
+    /// The index after which a witness must keep its log, because replicas may lack these entries.
+    /// `None` on a replica.
     #[must_use]
     pub fn kept_for_replicas(&self) -> Option<LogIndex> {
         mutant!(self.config, WitnessPurgesEarly, return None);
         self.is_witness().then_some(self.witness.replicated)
     }
 
-    /// The last entry of the snapshot for a follower. That of a witness is made from the log and the members at that entry. A
-    /// leader that has started from a database may offer replicas an older file, whose members it does not know.
+    /// The last entry of the snapshot for a follower. That of a witness is made from the log and
+    /// the members at that entry. A leader that has started from a database may offer replicas an
+    /// older file, whose members it does not know.
     pub(super) fn snapshot_for(&self, follower: NodeId) -> LogId {
         let known = self.members.known_from().min(self.commit);
-        let is_too_old = (LogIndex(1)..known).contains(&self.snapshot.index) && self.membership().is_witness(follower);
+        let is_too_old = (LogIndex(1)..known).contains(&self.snapshot.index)
+            && self.membership().is_witness(follower);
         is_too_old.then(|| self.log.id_at(known)).flatten().unwrap_or(self.snapshot)
     }
 

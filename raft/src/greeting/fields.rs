@@ -1,7 +1,8 @@
 //! The fields of greetings and of identity files as bytes.
 //!
-//! A number takes seven bits of each byte, the lowest first; the highest bit says that another byte follows. An optional
-//! value and a list begin with their count. Members are the length and the bytes of [`crate::store::configuration`].
+//! A number takes seven bits of each byte, the lowest first; the highest bit says that another byte
+//! follows. An optional value and a list begin with their count. Members are the length and the
+//! bytes of [`crate::store::configuration`].
 
 use bytes::{Buf as _, Bytes};
 

@@ -1,7 +1,8 @@
-//! The message by which a member shows who it is: its folder, its starts, its bootstrap, and how far it has got.
+//! The message by which a member shows who it is: its folder, its starts, its bootstrap, and how
+//! far it has got.
 //!
-//! The content is private, so that later releases can add to it. A transport of one's own carries the bytes of
-//! [`Greeting::encode`].
+//! The content is private, so that later releases can add to it. A transport of one's own carries
+//! the bytes of [`Greeting::encode`].
 //! Not here: when members greet, and what they conclude (`node/identity`).
 
 pub(crate) mod fields;
@@ -46,8 +47,8 @@ pub(crate) enum Purpose {
 pub(crate) struct History {
     /// A random number, drawn at the first start in this folder.
     pub folder: u64,
-    /// The batches of the log at that start, if the log is older than the number. An older release has begun it, or the
-    /// number was lost.
+    /// The batches of the log at that start, if the log is older than the number. An older release
+    /// has begun it, or the number was lost.
     pub adopted_at: Option<u64>,
     /// In ascending order. The last one is the present start.
     pub starts: Vec<Start>,
@@ -58,7 +59,8 @@ pub(crate) struct History {
 pub(crate) struct Start {
     /// Ascends from start to start.
     pub number: u64,
-    /// A random number that tells this start from a start of a copy. Each message bears it as its `Envelope::boot`.
+    /// A random number that tells this start from a start of a copy. Each message bears it as its
+    /// `Envelope::boot`.
     pub tag: BootNumber,
     /// The batches that the start found in the log.
     pub batches: u64,
@@ -80,7 +82,8 @@ pub(crate) enum Bootstrap {
     Proposed(Configuration),
     /// The cluster began with these members.
     Bootstrapped(Configuration),
-    /// An older release bootstrapped the cluster. These are its present members, and the first ones by this node's settings.
+    /// An older release bootstrapped the cluster. These are its present members, and the first ones
+    /// by this node's settings.
     Unknown { members: Configuration, first: Configuration },
 }
 
@@ -101,9 +104,11 @@ pub(crate) struct Opinion {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Objection {
-    /// The member is known to have another folder. This one was emptied, or belongs to another machine.
+    /// The member is known to have another folder. This one was emptied, or belongs to another
+    /// machine.
     OtherFolder,
-    /// The folder lacks a start or batches that the member is known to have had: it is a backup or a clone.
+    /// The folder lacks a start or batches that the member is known to have had: it is a backup or
+    /// a clone.
     OlderCopy,
     /// The member was renewed, and this is its folder from before.
     Renewed,
@@ -113,7 +118,8 @@ pub enum Objection {
 
 impl Objection {
     /// The order gives the numbers in files and messages.
-    pub(crate) const ALL: [Self; 4] = [Self::OtherFolder, Self::OlderCopy, Self::Renewed, Self::OtherFounding];
+    pub(crate) const ALL: [Self; 4] =
+        [Self::OtherFolder, Self::OlderCopy, Self::Renewed, Self::OtherFounding];
 
     /// The number in files and messages; 0 for no objection.
     pub(crate) fn number(objection: Option<Self>) -> u64 {
@@ -146,12 +152,16 @@ impl History {
 
     pub fn write(&self, to: &mut Writer) {
         to.number(self.folder).optional(self.adopted_at, |to, batches| _ = to.number(batches));
-        to.list(&self.starts, |to, start| _ = to.number(start.number).number(start.tag.0.into()).number(start.batches));
+        to.list(&self.starts, |to, start| {
+            _ = to.number(start.number).number(start.tag.0.into()).number(start.batches)
+        });
     }
 
     pub fn read(from: &mut Reader) -> Option<Self> {
         let (folder, adopted_at) = (from.number()?, from.optional(Reader::number)?);
-        let starts = from.list(|from| Some(Start { number: from.number()?, tag: from.tag()?, batches: from.number()? }))?;
+        let starts = from.list(|from| {
+            Some(Start { number: from.number()?, tag: from.tag()?, batches: from.number()? })
+        })?;
         (!starts.is_empty()).then_some(Self { folder, adopted_at, starts })
     }
 }
@@ -196,7 +206,10 @@ impl Greeting {
         self.bootstrap.write(&mut to);
         to.optional(self.applied, |to, (index, digest)| _ = to.number(index.0).number(digest));
         to.optional(self.opinion, |to, Opinion { start, objection, committed, differs_at }| {
-            to.number(start.0.into()).number(Objection::number(objection)).id(committed).number(differs_at.0);
+            to.number(start.0.into())
+                .number(Objection::number(objection))
+                .id(committed)
+                .number(differs_at.0);
         });
         to.into_bytes().into()
     }
@@ -214,7 +227,12 @@ impl Greeting {
             applied: from.optional(|from| Some((LogIndex(from.number()?), from.number()?)))?,
             opinion: from.optional(|from| {
                 let (start, objection) = (from.tag()?, Objection::of_number(from.number()?));
-                Some(Opinion { start, objection, committed: from.id()?, differs_at: LogIndex(from.number()?) })
+                Some(Opinion {
+                    start,
+                    objection,
+                    committed: from.id()?,
+                    differs_at: LogIndex(from.number()?),
+                })
             })?,
         })
     }
@@ -228,7 +246,8 @@ impl fmt::Display for Greeting {
             Purpose::Tells => "tells",
             Purpose::Answers => "answers",
         };
-        let (start, Position { batches, committed }) = (self.history.present().number, self.position);
+        let (start, Position { batches, committed }) =
+            (self.history.present().number, self.position);
         write!(f, "{purpose}: start {start}, {batches} batches, commit {committed}")?;
         match self.opinion.and_then(|opinion| opinion.objection) {
             Some(objection) => write!(f, "; refuses the receiver, because {objection}"),

@@ -13,10 +13,15 @@ impl LogView {
     /// The first difference, in words.
     pub fn audit(&self) -> Result<(), String> {
         let (mut bytes, mut fetched_bytes, mut damaged) = (0, 0, 0_u64);
-        for (index, (slot, payload)) in (self.head.index.0 + 1..).zip(self.slots.iter().zip(self.payloads.iter())) {
+        for (index, (slot, payload)) in
+            (self.head.index.0 + 1..).zip(self.slots.iter().zip(self.payloads.iter()))
+        {
             let length = payload.map_or(0, Payload::len_bytes);
             if payload.is_some() && length != slot.payload_bytes {
-                return Err(format!("found {length} bytes in memory for index {index}, expected {}", slot.payload_bytes));
+                return Err(format!(
+                    "found {length} bytes in memory for index {index}, expected {}",
+                    slot.payload_bytes
+                ));
             }
             bytes += length;
             fetched_bytes += if self.cache.is_fetched(index) { length } else { 0 };
@@ -33,7 +38,9 @@ impl LogView {
             ("entries", self.slots.len() as u64, entries),
         ] {
             if found != expected {
-                return Err(format!("found a count of {found} {what} in the log, expected {expected}"));
+                return Err(format!(
+                    "found a count of {found} {what} in the log, expected {expected}"
+                ));
             }
         }
         Ok(())

@@ -1,9 +1,10 @@
 //! The payloads in memory: a cache of bounded size.
 //!
-//! Each payload has a place beside the slot of its entry. A truncation removes both. A payload that is read back is
-//! accepted only if the slot has its term and index. So no payload can outlive its entry. The newest payloads form a window
-//! that ends with the log. Payloads that were read back are kept apart from it. So a follower far behind does not evict the
-//! payloads that all others need.
+//! Each payload has a place beside the slot of its entry. A truncation removes both. A payload that
+//! is read back is accepted only if the slot has its term and index. So no payload can outlive its
+//! entry. The newest payloads form a window that ends with the log. Payloads that were read back
+//! are kept apart from it. So a follower far behind does not evict the payloads that all others
+//! need.
 //!
 //! Not here: the decisions to evict and to read back ([`crate::core::fetching`]).
 
@@ -24,7 +25,8 @@ pub(super) struct Cache {
     pub(super) bytes: u64,
     /// Index of the last entry before the window. Payloads in the window were never evicted.
     before_window: u64,
-    /// The runs that were read back, oldest first: the first and the last index of each. All of them are before the window.
+    /// The runs that were read back, oldest first: the first and the last index of each. All of
+    /// them are before the window.
     fetched: VecDeque<(LogIndex, LogIndex)>,
     /// Total length of the payloads that were read back.
     fetched_bytes: u64,
@@ -36,8 +38,8 @@ impl Cache {
         Self { before_window: head.0, ..Self::default() }
     }
 
-    /// The cache after the log was purged up to `head`. `lengths` has one value for each remaining entry: the length of its
-    /// payload in memory.
+    /// The cache after the log was purged up to `head`. `lengths` has one value for each remaining
+    /// entry: the length of its payload in memory.
     pub(super) fn behind(&self, head: LogIndex, lengths: impl Iterator<Item = u64>) -> Self {
         let before_window = self.before_window.max(head.0);
         let mut fetched = self.fetched.clone();
@@ -53,7 +55,8 @@ impl Cache {
         Self { bytes, before_window, fetched, fetched_bytes }
     }
 
-    /// Begins a new window after an entry at the log's end. Its payload is not in memory, and the window has no gaps.
+    /// Begins a new window after an entry at the log's end. Its payload is not in memory, and the
+    /// window has no gaps.
     pub(super) fn begin_after(&mut self, index: LogIndex) {
         if self.bytes > self.fetched_bytes {
             self.fetched.push_back((LogIndex(self.before_window + 1), index.prev()));
@@ -70,7 +73,8 @@ impl Cache {
         }
     }
 
-    /// True if the payload at an index is before the window, so that it was read back if it is in memory.
+    /// True if the payload at an index is before the window, so that it was read back if it is in
+    /// memory.
     pub(super) const fn is_fetched(&self, index: u64) -> bool {
         index <= self.before_window
     }
@@ -98,8 +102,9 @@ impl LogView {
         self.cache.bytes
     }
 
-    /// Evicts payloads until at most `bytes_max` bytes are in memory, or until no durable payload is left. `durable` is the
-    /// last entry that can be read back. Returns whether anything was evicted.
+    /// Evicts payloads until at most `bytes_max` bytes are in memory, or until no durable payload
+    /// is left. `durable` is the last entry that can be read back. Returns whether anything was
+    /// evicted.
     #[inline]
     pub fn evict(&mut self, durable: LogIndex, bytes_max: u64) -> bool {
         self.cache.bytes > bytes_max && self.evict_down_to(durable, bytes_max)
@@ -114,7 +119,9 @@ impl LogView {
             (first.0..=end.0).for_each(|index| self.let_go(index));
             self.position(end).into_iter().for_each(|position| self.payloads.compact(position));
         }
-        while self.cache.bytes > bytes_max && self.cache.before_window < durable.0.min(self.last.index.0) {
+        while self.cache.bytes > bytes_max
+            && self.cache.before_window < durable.0.min(self.last.index.0)
+        {
             self.let_go(self.cache.before_window + 1);
             self.cache.before_window += 1;
         }
@@ -134,18 +141,23 @@ impl LogView {
         }
     }
 
-    /// Stores the payloads of consecutive entries that were read back. Payloads in memory stay as they are, and so do
-    /// entries that were replaced meanwhile. Calls `lost` for each entry whose payload turns out to be lost.
+    /// Stores the payloads of consecutive entries that were read back. Payloads in memory stay as
+    /// they are, and so do entries that were replaced meanwhile. Calls `lost` for each entry whose
+    /// payload turns out to be lost.
     pub fn fill(&mut self, entries: Vec<StoredEntry>, mut lost: impl FnMut(LogId)) {
-        let (Some(first), Some(end)) = (entries.first().map(|entry| entry.id.index), entries.last().map(|entry| entry.id.index))
-        else {
+        let (Some(first), Some(end)) = (
+            entries.first().map(|entry| entry.id.index),
+            entries.last().map(|entry| entry.id.index),
+        ) else {
             return;
         };
         let before = self.cache.bytes;
         for StoredEntry { id, payload } in entries {
             let Some(position) = self.position(id.index) else { continue };
             let is_missing = |slot: &Slot| slot.term == id.term && slot.payload_bytes != LOST;
-            if !self.slots.get(position).is_some_and(is_missing) || self.payloads.get(position).is_some() {
+            if !self.slots.get(position).is_some_and(is_missing)
+                || self.payloads.get(position).is_some()
+            {
                 continue;
             }
             if let Some(payload) = payload {
@@ -178,7 +190,11 @@ mod tests {
     use super::*;
     use crate::entry::{Entry, Payload};
 
-    fn stored(log: &LogView, indexes: std::ops::RangeInclusive<u64>, byte: &'static [u8]) -> Vec<StoredEntry> {
+    fn stored(
+        log: &LogView,
+        indexes: std::ops::RangeInclusive<u64>,
+        byte: &'static [u8],
+    ) -> Vec<StoredEntry> {
         let entry = |index| StoredEntry {
             id: log.id_at(LogIndex(index)).expect("in the log"),
             payload: Some(Payload::Command(Bytes::from_static(byte))),
@@ -187,7 +203,9 @@ mod tests {
     }
 
     fn ready(log: &LogView) -> Vec<u64> {
-        (1..=log.last().index.0).filter(|index| matches!(log.payload(LogIndex(*index)), View::Ready(_))).collect()
+        (1..=log.last().index.0)
+            .filter(|index| matches!(log.payload(LogIndex(*index)), View::Ready(_)))
+            .collect()
     }
 
     #[test]
@@ -210,7 +228,8 @@ mod tests {
         log.fill(stored(&log, 1..=1, b"1234"), |_| ());
         log.fill(stored(&log, 2..=2, b"1234"), |_| ());
         assert_eq!((ready(&log), log.cached_bytes()), (vec![1, 2, 6, 7, 8, 9], 24));
-        // The run that was read first is evicted first. The run that was read last stays beside the newest entries.
+        // The run that was read first is evicted first. The run that was read last stays beside the
+        // newest entries.
         log.evict(LogIndex(9), 16);
         assert_eq!((ready(&log), log.cached_bytes()), (vec![2, 7, 8, 9], 16));
         log.evict(LogIndex(9), 0);
@@ -228,7 +247,8 @@ mod tests {
         assert_eq!((ready(&log), log.cached_bytes()), (vec![4, 5, 6], 12));
     }
 
-    /// `StalePayloads`, a bug of other engines: an entry that was replaced while it was read came back in the place of its successor.
+    /// `StalePayloads`, a bug of other engines: an entry that was replaced while it was read came
+    /// back in the place of its successor.
     #[test]
     fn what_was_truncated_is_not_served() {
         let mut log = log(&[1; 6]);
@@ -237,10 +257,16 @@ mod tests {
         log.fill(other, |_| ());
         log.truncate(LogIndex(2));
         assert_eq!((ready(&log), log.cached_bytes()), (vec![1, 2], 8));
-        log.append(&Entry { id: LogId::new(2, 3), payload: Payload::Command(Bytes::from_static(b"new")) });
+        log.append(&Entry {
+            id: LogId::new(2, 3),
+            payload: Payload::Command(Bytes::from_static(b"new")),
+        });
         log.append_stored(LogId::new(2, 4), 4, 0);
         log.fill(late, |_| ());
-        assert_eq!(log.payload(LogIndex(3)), View::Ready(&Payload::Command(Bytes::from_static(b"new"))));
+        assert_eq!(
+            log.payload(LogIndex(3)),
+            View::Ready(&Payload::Command(Bytes::from_static(b"new")))
+        );
         assert_eq!(log.payload(LogIndex(4)), View::Pending);
         assert_eq!(log.cached_bytes(), 11);
         log.truncate(LogIndex(0));
@@ -271,8 +297,13 @@ mod tests {
             log.fill(stored(&log, 2..=3, b"1234"), |_| ());
             log.purge(LogId::new(head.min(1), head));
             assert_eq!(log.audit(), Ok(()));
-            let runs: Vec<_> = log.cache.fetched.iter().flat_map(|(first, end)| first.0..=end.0).collect();
-            assert_eq!(runs, [5, 6, 2, 3].into_iter().filter(|index| *index > head).collect::<Vec<_>>(), "behind {head}");
+            let runs: Vec<_> =
+                log.cache.fetched.iter().flat_map(|(first, end)| first.0..=end.0).collect();
+            assert_eq!(
+                runs,
+                [5, 6, 2, 3].into_iter().filter(|index| *index > head).collect::<Vec<_>>(),
+                "behind {head}"
+            );
             log.evict(log.last().index, 0);
             assert_eq!((log.cached_bytes(), log.audit()), (0, Ok(())), "behind {head}");
         }
@@ -284,10 +315,17 @@ mod tests {
         let mut log = log(&[1; 3]);
         log.evict(LogIndex(1), 0);
         (4..=9).for_each(|index| log.append_stored(LogId::new(1, index), 4, 0));
-        log.append(&Entry { id: LogId::new(1, 10), payload: Payload::Command(Bytes::from_static(b"1234")) });
+        log.append(&Entry {
+            id: LogId::new(1, 10),
+            payload: Payload::Command(Bytes::from_static(b"1234")),
+        });
         assert_eq!(log.cache.fetched, [(LogIndex(2), LogIndex(3))]);
         assert_eq!((ready(&log), log.audit()), (vec![2, 3, 10], Ok(())));
         log.evict(LogIndex(10), 4);
-        assert_eq!((ready(&log), log.audit()), (vec![10], Ok(())), "the old window is evicted first");
+        assert_eq!(
+            (ready(&log), log.audit()),
+            (vec![10], Ok(())),
+            "the old window is evicted first"
+        );
     }
 }

@@ -1,9 +1,12 @@
-//! The log in memory, for consensus and for a recovery. Identifiers are always available; payloads may not be.
+//! The log in memory, for consensus and for a recovery. Identifiers are always available; payloads
+//! may not be.
 //!
-//! Every payload has a state: ready, only on the disk (`Pending`), or lost to rot (`Damaged`). Votes and conflicts depend
-//! on identifiers alone. So a node with a damaged payload can still take part, but it serves nothing from that entry on.
+//! Every payload has a state: ready, only on the disk (`Pending`), or lost to rot (`Damaged`).
+//! Votes and conflicts depend on identifiers alone. So a node with a damaged payload can still take
+//! part, but it serves nothing from that entry on.
 //!
-//! Not here: the cache of payloads (`cache`), the disk ([`crate::store`]). Read next: [`crate::core::replication`].
+//! Not here: the cache of payloads (`cache`), the disk ([`crate::store`]). Read next:
+//! [`crate::core::replication`].
 
 mod audit;
 mod cache;
@@ -45,7 +48,8 @@ const LOST: u64 = u64::MAX;
 // Each entry needs a slot, and the limit on payloads does not bound the number of entries.
 const _: () = assert!(size_of::<Slot>() <= 24);
 
-/// The replicated log of one node, or the part of it after its head. Index 1 is the first entry of a whole log.
+/// The replicated log of one node, or the part of it after its head. Index 1 is the first entry of
+/// a whole log.
 ///
 /// ```
 /// use squall_raft::log_view::{LogView, View};
@@ -112,7 +116,8 @@ impl LogView {
         self.slots.is_empty()
     }
 
-    /// The term of the entry at an index, which may be that of the head. `None` before the head and after the end.
+    /// The term of the entry at an index, which may be that of the head. `None` before the head and
+    /// after the end.
     #[must_use]
     #[inline]
     pub fn term_at(&self, index: LogIndex) -> Option<Term> {
@@ -131,11 +136,16 @@ impl LogView {
         self.term_at(index).map(|term| LogId { term, index })
     }
 
-    /// Hash of the log up to an index, including the entries that were purged since. `None` before the head and after the end. A log
-    /// that began after a head leaves everything before it out, until [`Self::know_hash`].
+    /// Hash of the log up to an index, including the entries that were purged since. `None` before
+    /// the head and after the end. A log that began after a head leaves everything before it out,
+    /// until [`Self::know_hash`].
     #[must_use]
     pub fn hash_at(&self, index: LogIndex) -> Option<u64> {
-        if index == self.head.index { Some(self.head_hash) } else { self.slot(index).map(|slot| slot.hash ^ self.correction) }
+        if index == self.head.index {
+            Some(self.head_hash)
+        } else {
+            self.slot(index).map(|slot| slot.hash ^ self.correction)
+        }
     }
 
     /// Returns whether the log holds exactly this entry.
@@ -164,7 +174,9 @@ impl LogView {
     #[cold]
     fn hole<T>(&self, index: LogIndex, position: usize) -> View<T> {
         match self.slots.get(position) {
-            Some(Slot { term, payload_bytes: LOST, .. }) => View::Damaged(LogId { term: *term, index }),
+            Some(Slot { term, payload_bytes: LOST, .. }) => {
+                View::Damaged(LogId { term: *term, index })
+            }
             _ => View::Pending,
         }
     }
@@ -172,7 +184,8 @@ impl LogView {
     /// Length of the payload at an index, in memory or not; 0 if it is lost.
     #[must_use]
     pub fn payload_bytes(&self, index: LogIndex) -> u64 {
-        self.slot(index).map_or(0, |slot| if slot.payload_bytes == LOST { 0 } else { slot.payload_bytes })
+        self.slot(index)
+            .map_or(0, |slot| if slot.payload_bytes == LOST { 0 } else { slot.payload_bytes })
     }
 
     /// Returns whether any entry has lost its payload.
@@ -199,12 +212,17 @@ impl LogView {
         self.lost_members.iter().any(|index| self.lost.binary_search(index).is_ok())
     }
 
-    /// Notes that the disk has the payloads of some entries again. Returns those that were lost here.
+    /// Notes that the disk has the payloads of some entries again. Returns those that were lost
+    /// here.
     pub fn mend(&mut self, entries: &[StoredEntry]) -> Vec<LogId> {
         let mut repaired = Vec::new();
         for StoredEntry { id, payload } in entries {
-            let (Some(payload), Ok(at)) = (payload, self.lost.binary_search(&id.index)) else { continue };
-            let Some(position) = self.position(id.index).filter(|_| self.holds(*id)) else { continue };
+            let (Some(payload), Ok(at)) = (payload, self.lost.binary_search(&id.index)) else {
+                continue;
+            };
+            let Some(position) = self.position(id.index).filter(|_| self.holds(*id)) else {
+                continue;
+            };
             self.lost.remove(at);
             self.correct_hashes(*id, payload);
             self.take_back(position, *id, payload);
@@ -217,7 +235,8 @@ impl LogView {
         if let Some(slot) = self.slots.get_mut(position) {
             slot.payload_bytes = payload.len_bytes();
         }
-        // The newest payloads in memory have no gaps. An older command is read back when it is needed.
+        // The newest payloads in memory have no gaps. An older command is read back when it is
+        // needed.
         if !(self.cache.is_fetched(id.index.0) && matches!(payload, Payload::Command(_))) {
             self.cache.bytes += payload.len_bytes();
             self.payloads.set(position, Some(payload.clone()));
@@ -252,10 +271,12 @@ impl LogView {
         self.payloads.push_batch(batch);
     }
 
-    /// Adds the slot of an entry whose payload will be in memory. Takes and returns the hash of the whole log.
+    /// Adds the slot of an entry whose payload will be in memory. Takes and returns the hash of the
+    /// whole log.
     #[inline(always)]
     fn note(&mut self, before: u64, id: LogId, payload: &Payload) -> u64 {
-        let (hash, payload_bytes) = (prefix_hash(before, id, payload.digest()), payload.len_bytes());
+        let (hash, payload_bytes) =
+            (prefix_hash(before, id, payload.digest()), payload.len_bytes());
         self.cache.bytes += payload_bytes;
         self.push(id, payload_bytes, hash);
         hash
@@ -271,7 +292,8 @@ impl LogView {
         self.lost.push(id.index);
     }
 
-    /// Adds an entry whose payload is only on the disk, by its length and [its digest](Payload::digest).
+    /// Adds an entry whose payload is only on the disk, by its length and [its
+    /// digest](Payload::digest).
     ///
     /// # Panics
     /// If its index or term does not follow.
@@ -288,7 +310,11 @@ impl LogView {
             self.refuse(id.term, id.index);
         }
         self.last = id;
-        self.slots.push_with(|| Slot { term: id.term, hash: hash ^ self.correction, payload_bytes });
+        self.slots.push_with(|| Slot {
+            term: id.term,
+            hash: hash ^ self.correction,
+            payload_bytes,
+        });
     }
 
     /// It takes the parts of the id, which then stay in registers.
@@ -299,7 +325,8 @@ impl LogView {
         panic!("terms never fall along a log: {} after {}", LogId { term, index }, self.last)
     }
 
-    /// Removes every entry after `last`, with its payload. If the head is after `last`, all entries are removed.
+    /// Removes every entry after `last`, with its payload. If the head is after `last`, all entries
+    /// are removed.
     pub fn truncate(&mut self, last: LogIndex) {
         let last = last.max(self.head.index);
         for index in last.0 + 1..=self.last.index.0 {
@@ -313,17 +340,24 @@ impl LogView {
         self.slots.truncate(len);
         self.payloads.truncate(len);
         let index = LogIndex(self.head.index.0 + self.slots.len() as u64);
-        self.last = LogId { term: self.slots.last().map_or(self.head.term, |slot| slot.term), index };
+        self.last =
+            LogId { term: self.slots.last().map_or(self.head.term, |slot| slot.term), index };
     }
 
-    /// Removes every entry up to and including `through`, and copies the others once. A log that ends before `through`
-    /// begins anew there. A log that begins later stays as it is.
+    /// Removes every entry up to and including `through`, and copies the others once. A log that
+    /// ends before `through` begins anew there. A log that begins later stays as it is.
     pub fn purge(&mut self, through: LogId) {
         let Some(gone) = through.index.0.checked_sub(self.head.index.0) else { return };
         let gone = usize::try_from(gone).unwrap_or(usize::MAX);
-        let (head_hash, correction) = (self.hash_at(through.index).unwrap_or_default(), self.correction);
-        let mut rest =
-            Self { head_hash, correction, known_from: self.known_from, known_before: self.known_before, ..Self::behind(through) };
+        let (head_hash, correction) =
+            (self.hash_at(through.index).unwrap_or_default(), self.correction);
+        let mut rest = Self {
+            head_hash,
+            correction,
+            known_from: self.known_from,
+            known_before: self.known_before,
+            ..Self::behind(through)
+        };
         for slot in self.slots.iter().skip(gone) {
             rest.last = LogId { term: slot.term, index: rest.last.index.next() };
             rest.slots.push(slot.clone());
@@ -331,7 +365,10 @@ impl LogView {
         rest.payloads = self.payloads.behind(gone);
         rest.lost_members.clone_from(&self.lost_members);
         rest.lost = self.lost.iter().copied().filter(|lost| *lost > through.index).collect();
-        rest.cache = self.cache.behind(through.index, rest.payloads.iter().map(|payload| payload.map_or(0, Payload::len_bytes)));
+        rest.cache = self.cache.behind(
+            through.index,
+            rest.payloads.iter().map(|payload| payload.map_or(0, Payload::len_bytes)),
+        );
         *self = rest;
     }
 
@@ -342,24 +379,34 @@ impl LogView {
 
     /// Entries from an index on, as many as both limits allow, but at least one.
     ///
-    /// A payload that is not ready ends the run. If it is the first one, its state is returned instead.
+    /// A payload that is not ready ends the run. If it is the first one, its state is returned
+    /// instead.
     #[must_use]
     pub fn entries(&self, from: LogIndex, bytes_max: u64, entries_max: u32) -> View<Entries> {
         if from == self.last.index {
             // The common case: one new entry, without an intermediate vector.
-            return self.payload(from).map(|payload| Entries::from([Entry { id: self.last, payload: payload.clone() }]));
+            return self
+                .payload(from)
+                .map(|payload| Entries::from([Entry { id: self.last, payload: payload.clone() }]));
         }
         match self.payload(from) {
             View::Damaged(id) => View::Damaged(id),
             View::Pending if from <= self.last.index => View::Pending,
-            _ => View::Ready(self.run(from, self.last.index, bytes_max).take(entries_max as usize).collect()),
+            _ => View::Ready(
+                self.run(from, self.last.index, bytes_max).take(entries_max as usize).collect(),
+            ),
         }
     }
 
-    /// The entries between two indexes, both included. The run ends at a payload that is not ready or exceeds the limit.
-    /// The first entry may exceed the limit.
+    /// The entries between two indexes, both included. The run ends at a payload that is not ready
+    /// or exceeds the limit. The first entry may exceed the limit.
     #[inline]
-    pub fn run(&self, from: LogIndex, to: LogIndex, bytes_max: u64) -> impl Iterator<Item = Entry> + '_ {
+    pub fn run(
+        &self,
+        from: LogIndex,
+        to: LogIndex,
+        bytes_max: u64,
+    ) -> impl Iterator<Item = Entry> + '_ {
         let mut bytes = 0u64;
         (from.0..to.0.saturating_add(1)).map_while(move |index| {
             let position = self.position(LogIndex(index))?;
@@ -372,8 +419,8 @@ impl LogView {
 
     /// The last entry at or before `bound.index` whose term is not above `bound.term`.
     ///
-    /// Two logs that disagree at `bound` cannot agree after the returned entry, because terms never fall along a log. So whole terms
-    /// are skipped at once.
+    /// Two logs that disagree at `bound` cannot agree after the returned entry, because terms never
+    /// fall along a log. So whole terms are skipped at once.
     #[must_use]
     pub fn last_not_above(&self, bound: LogId) -> LogId {
         let (mut low, mut high) = (self.head.index.0, bound.index.0.min(self.last.index.0));
@@ -403,7 +450,10 @@ impl LogView {
 
     /// Position of the slot for an index; `None` up to the head.
     #[inline]
-    #[expect(clippy::cast_possible_truncation, reason = "a log in memory is shorter than the address space")]
+    #[expect(
+        clippy::cast_possible_truncation,
+        reason = "a log in memory is shorter than the address space"
+    )]
     const fn position(&self, index: LogIndex) -> Option<usize> {
         match index.0.checked_sub(self.head.index.0) {
             None | Some(0) => None,
@@ -431,7 +481,10 @@ mod tests {
     pub(super) fn log(terms: &[u64]) -> LogView {
         let mut log = LogView::default();
         for (term, index) in terms.iter().zip(1..) {
-            log.append(&Entry { id: LogId::new(*term, index), payload: Payload::Command(Bytes::from_static(b"1234")) });
+            log.append(&Entry {
+                id: LogId::new(*term, index),
+                payload: Payload::Command(Bytes::from_static(b"1234")),
+            });
         }
         log
     }
@@ -439,8 +492,18 @@ mod tests {
     #[test]
     fn whole_terms_are_skipped() {
         let log = log(&[1, 1, 4, 4, 6]);
-        for (bound, found) in [((5, 9), (4, 4)), ((3, 4), (1, 2)), ((0, 3), (0, 0)), ((9, 3), (4, 3)), ((6, 5), (6, 5))] {
-            assert_eq!(log.last_not_above(LogId::new(bound.0, bound.1)), LogId::new(found.0, found.1), "{bound:?}");
+        for (bound, found) in [
+            ((5, 9), (4, 4)),
+            ((3, 4), (1, 2)),
+            ((0, 3), (0, 0)),
+            ((9, 3), (4, 3)),
+            ((6, 5), (6, 5)),
+        ] {
+            assert_eq!(
+                log.last_not_above(LogId::new(bound.0, bound.1)),
+                LogId::new(found.0, found.1),
+                "{bound:?}"
+            );
         }
     }
 
@@ -477,7 +540,10 @@ mod tests {
         assert_eq!(one.hash_at(LogIndex(2)), other.hash_at(LogIndex(2)));
         other.truncate(LogIndex(0));
         other.append(&Entry { id: LogId::new(1, 1), payload: Payload::Noop });
-        other.append(&Entry { id: LogId::new(1, 2), payload: Payload::Command(Bytes::from_static(b"1234")) });
+        other.append(&Entry {
+            id: LogId::new(1, 2),
+            payload: Payload::Command(Bytes::from_static(b"1234")),
+        });
         assert_ne!(one.hash_at(LogIndex(2)), other.hash_at(LogIndex(2)));
     }
 
@@ -493,18 +559,41 @@ mod tests {
             let mut rest = whole.clone();
             rest.purge(head);
             rest.purge(whole.id_at(LogIndex(through / 2)).unwrap());
-            assert_eq!((rest.head(), rest.last(), rest.len() as u64), (head, whole.last(), 9 - through), "behind {through}");
+            assert_eq!(
+                (rest.head(), rest.last(), rest.len() as u64),
+                (head, whole.last(), 9 - through),
+                "behind {through}"
+            );
             for index in (through + 1..=9).map(LogIndex) {
-                let all = |log: &LogView| (log.id_at(index), log.hash_at(index), log.payload_bytes(index));
+                let all = |log: &LogView| {
+                    (log.id_at(index), log.hash_at(index), log.payload_bytes(index))
+                };
                 assert_eq!((all(&rest), rest.payload(index)), (all(&whole), whole.payload(index)));
             }
-            assert_eq!((rest.term_at(head.index), rest.hash_at(head.index)), (Some(head.term), whole.hash_at(head.index)));
-            assert_eq!(through.checked_sub(1).and_then(|before| rest.term_at(LogIndex(before))), None);
-            assert_eq!((rest.term_at(LogIndex(10)), rest.payload(LogIndex(10))), (None, View::Pending));
+            assert_eq!(
+                (rest.term_at(head.index), rest.hash_at(head.index)),
+                (Some(head.term), whole.hash_at(head.index))
+            );
+            assert_eq!(
+                through.checked_sub(1).and_then(|before| rest.term_at(LogIndex(before))),
+                None
+            );
+            assert_eq!(
+                (rest.term_at(LogIndex(10)), rest.payload(LogIndex(10))),
+                (None, View::Pending)
+            );
             assert_eq!(rest.is_damaged(), through < 7);
             assert_eq!(rest.cached_bytes(), 4 * 6_u64.saturating_sub(through));
-            assert_eq!(rest.last_not_above(LogId::new(0, 9)), head, "nobody goes back behind the head");
-            assert!(rest.iter().map(|(id, _)| id).eq((through + 1..=9).filter_map(|index| whole.id_at(LogIndex(index)))));
+            assert_eq!(
+                rest.last_not_above(LogId::new(0, 9)),
+                head,
+                "nobody goes back behind the head"
+            );
+            assert!(
+                rest.iter()
+                    .map(|(id, _)| id)
+                    .eq((through + 1..=9).filter_map(|index| whole.id_at(LogIndex(index))))
+            );
             rest.truncate(LogIndex(through + 1));
             assert_eq!(rest.len(), usize::from(through < 9));
             rest.truncate(LogIndex(0));
@@ -530,13 +619,17 @@ mod tests {
         assert_eq!(rest, known, "it does not reach so far");
     }
 
-    /// The first log was damaged when the node started, so its hashes lack something, until one of them is known. The second one was
-    /// damaged later.
+    /// The first log was damaged when the node started, so its hashes lack something, until one of
+    /// them is known. The second one was damaged later.
     #[test]
     fn a_mended_log_equals_one_that_was_never_damaged() {
         let whole = log(&[1, 1, 2, 2, 3]);
         let stored = |index| {
-            let Some(Entry { id, payload }) = whole.run(LogIndex(index), LogIndex(index), 99).next() else { panic!("{index}") };
+            let Some(Entry { id, payload }) =
+                whole.run(LogIndex(index), LogIndex(index), 99).next()
+            else {
+                panic!("{index}")
+            };
             StoredEntry { id, payload: Some(payload) }
         };
         let lost = |index| StoredEntry { payload: None, ..stored(index) };
@@ -562,7 +655,10 @@ mod tests {
             log
         });
         for mut log in known.chain([early.clone(), late]) {
-            assert_eq!((log.lost_behind(LogIndex(2)), log.lost_behind(LogIndex(4))), (Some(LogId::new(2, 4)), None));
+            assert_eq!(
+                (log.lost_behind(LogIndex(2)), log.lost_behind(LogIndex(4))),
+                (Some(LogId::new(2, 4)), None)
+            );
             let other = StoredEntry { id: LogId::new(9, 2), ..stored(2) };
             assert_eq!(log.mend(&[other, stored(3), lost(4)]), [], "none of these helps");
             assert_eq!(log.mend(&[stored(1), stored(2)]).last(), Some(&LogId::new(1, 2)));

@@ -4,11 +4,17 @@ use super::LogView;
 use crate::entry::{Entry, Payload};
 
 impl LogView {
-    /// `TruncationNotLogged`: replaces one entry. The entries after it stay, whatever their terms are.
+    /// `TruncationNotLogged`: replaces one entry. The entries after it stay, whatever their terms
+    /// are.
     pub(crate) fn overwrite(&mut self, entry: Entry) {
         let behind = self.position(entry.id.index).map_or(0, |position| position + 1);
-        let stay: Vec<_> =
-            self.slots.iter().cloned().zip(self.payloads.iter().map(Option::<&Payload>::cloned)).skip(behind).collect();
+        let stay: Vec<_> = self
+            .slots
+            .iter()
+            .cloned()
+            .zip(self.payloads.iter().map(Option::<&Payload>::cloned))
+            .skip(behind)
+            .collect();
         self.truncate(entry.id.index.prev());
         self.take(entry);
         for (slot, payload) in stay {

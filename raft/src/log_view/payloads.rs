@@ -1,7 +1,8 @@
 //! The places of the payloads in memory, one for each entry of a log.
 //!
-//! Entries that arrive together stay in their batch, which the disk and the followers share too. That saves a clone of each payload.
-//! The place of the last entry holds the batch, and the others point to it. So the batch is freed when its last payload is evicted.
+//! Entries that arrive together stay in their batch, which the disk and the followers share too.
+//! That saves a clone of each payload. The place of the last entry holds the batch, and the others
+//! point to it. So the batch is freed when its last payload is evicted.
 //!
 //! Not here: which payloads are evicted (`cache`).
 
@@ -64,7 +65,9 @@ impl Payloads {
             [] => {}
             [one] => self.0.push_with(|| Place::Own(one.payload.clone())),
             _ => {
-                (1..batch.len()).rev().for_each(|distance| self.0.push_with(|| Place::Before(distance)));
+                (1..batch.len())
+                    .rev()
+                    .for_each(|distance| self.0.push_with(|| Place::Before(distance)));
                 self.0.push_with(|| Place::Last(Entries::clone(batch)));
             }
         }
@@ -98,7 +101,11 @@ impl Payloads {
     pub fn behind(&self, gone: usize) -> Self {
         let mut rest = Self::default();
         for place in self.0.iter().skip(gone) {
-            if matches!(place, Place::Absent) { rest.push_absent() } else { rest.0.push(place.clone()) }
+            if matches!(place, Place::Absent) {
+                rest.push_absent()
+            } else {
+                rest.0.push(place.clone())
+            }
         }
         rest
     }
@@ -138,7 +145,9 @@ mod tests {
         #![proptest_config(squall_effort::cases(256))]
 
         #[test]
-        fn they_equal_a_plain_vector(steps in prop::collection::vec((0..7_u8, 0..200_usize), 1..40)) {
+        fn they_equal_a_plain_vector(
+            steps in prop::collection::vec((0..7_u8, 0..200_usize), 1..40)
+        ) {
             let (mut payloads, mut plain) = (Payloads::default(), Vec::new());
             for (step, (kind, number)) in steps.into_iter().enumerate() {
                 let (new, at) = (step * 1_000, number % plain.len().max(1));
@@ -177,6 +186,9 @@ mod tests {
             payloads.compact(position);
         }
         assert_eq!(Entries::strong_count(&batch), 1);
-        assert!(std::ptr::eq(payloads.0.get(0).unwrap(), payloads.0.get(3 * CHUNK).unwrap()), "they share one chunk");
+        assert!(
+            std::ptr::eq(payloads.0.get(0).unwrap(), payloads.0.get(3 * CHUNK).unwrap()),
+            "they share one chunk"
+        );
     }
 }

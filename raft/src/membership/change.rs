@@ -17,7 +17,8 @@ pub(crate) const ADDRESS_BYTES_MAX: usize = 260;
 /// use squall_raft::types::NodeId;
 ///
 /// let three = Configuration::of_voters([1, 2, 3].map(NodeId)).unwrap();
-/// let change = Change::default().voter(NodeId(4)).at(NodeId(4), "10.0.0.4:7000").without(NodeId(2));
+/// let change =
+///     Change::default().voter(NodeId(4)).at(NodeId(4), "10.0.0.4:7000").without(NodeId(2));
 /// let replaced = change.apply_to(&three).unwrap();
 /// assert_eq!(replaced.voters(), [1, 3, 4].map(NodeId));
 /// assert_eq!(replaced.address(NodeId(4)), Some("10.0.0.4:7000"));
@@ -60,16 +61,26 @@ pub enum ChangeError {
     #[error("found no member {0}, expected one that the change describes")]
     Unknown(NodeId),
     /// A witness would become another kind of member, or the other way round.
-    #[error("found node {0} as a member, expected that it is removed before it joins with or without a state machine")]
+    #[error(
+        "found node {0} as a member, expected that it is removed before it joins with or without a \
+         state machine"
+    )]
     OtherKind(NodeId),
     /// A majority of the voters would have no state machine.
-    #[error("found a majority of witnesses after the change, expected members with a state machine in each majority")]
+    #[error(
+        "found a majority of witnesses after the change, expected members with a state machine in \
+         each majority"
+    )]
     Witnesses,
     /// The leader cannot have lost its disk.
     #[error("found node {0} as the leader, expected a member that has lost its disk")]
     Leads(NodeId),
-    /// The text is no address. Or a node joins without one, and the settings of the leader's server have none either.
-    #[error("found no address of node {0} in the change, expected a host and a port such as 10.0.0.4:7000")]
+    /// The text is no address. Or a node joins without one, and the settings of the leader's server
+    /// have none either.
+    #[error(
+        "found no address of node {0} in the change, expected a host and a port such as \
+         10.0.0.4:7000"
+    )]
     NoAddress(NodeId),
     /// The members are already as the change wants them.
     #[error("found nothing to change")]
@@ -80,12 +91,16 @@ pub enum ChangeError {
     /// Another change is in flight, or the leader is new or hands over. Try again later.
     #[error("found another change under way, or a new leader, expected the end of it")]
     UnderWay,
-    /// A later change took the place of this one while it waited for new or silent voters. Its earlier steps stay in force. New
-    /// and renewed voters that had not caught up stay members without a vote.
+    /// A later change took the place of this one while it waited for new or silent voters. Its
+    /// earlier steps stay in force. New and renewed voters that had not caught up stay members
+    /// without a vote.
     #[error("a later change has taken the place of this one")]
     Replaced,
     /// So many voters are silent, or store no entries, that the others would be no quorum.
-    #[error("found no quorum without the silent voters {0:?}, expected that they answer and store entries, or are removed")]
+    #[error(
+        "found no quorum without the silent voters {0:?}, expected that they answer and store \
+         entries, or are removed"
+    )]
     Silent(Vec<NodeId>),
     /// A member runs a release that does not know this kind of change.
     #[error("found an older release at node {0}, expected an upgrade of it first")]
@@ -100,9 +115,11 @@ impl Change {
         self
     }
 
-    /// Lets a new member vote without a state machine. Its disk holds the last part of the log only.
+    /// Lets a new member vote without a state machine. Its disk holds the last part of the log
+    /// only.
     ///
-    /// A witness stays one until it is removed. To be another kind of member later, it must join with an empty folder.
+    /// A witness stays one until it is removed. To be another kind of member later, it must join
+    /// with an empty folder.
     #[must_use]
     pub fn witness(mut self, node: NodeId) -> Self {
         self.witnesses.push(node);
@@ -123,10 +140,12 @@ impl Change {
         self
     }
 
-    /// Lets a member that has lost its disk begin a new incarnation. It loses its vote until it has the log again.
+    /// Lets a member that has lost its disk begin a new incarnation. It loses its vote until it has
+    /// the log again.
     ///
-    /// Its old folder is refused from then on, and halts if it still runs. Start it with an empty folder, and with its
-    /// [incarnation](Configuration::incarnation) in [`Config::me`](crate::config::Config::me). So it never acts as what it was before.
+    /// Its old folder is refused from then on, and halts if it still runs. Start it with an empty
+    /// folder, and with its [incarnation](Configuration::incarnation) in
+    /// [`Config::me`](crate::config::Config::me). So it never acts as what it was before.
     #[must_use]
     pub fn renewed(mut self, node: NodeId) -> Self {
         self.renewed.push(node);
@@ -140,7 +159,8 @@ impl Change {
         self
     }
 
-    /// Refuses the change unless the members are these. A [renewed](Self::renewed) member must have the same incarnation, too.
+    /// Refuses the change unless the members are these. A [renewed](Self::renewed) member must have
+    /// the same incarnation, too.
     #[must_use]
     pub fn only_if(mut self, members: Configuration) -> Self {
         self.only_if = Some(members);
@@ -157,15 +177,24 @@ impl Change {
     /// # Errors
     /// If the change does not fit these members.
     pub fn apply_to(&self, now: &Configuration) -> Result<Configuration, ChangeError> {
-        // A condition without incarnations stands for any. Yet a late copy of a renewal must not renew the member again.
-        let is_renewed =
-            |expected: &Configuration| self.renewed.iter().any(|node| expected.incarnation(*node) != now.incarnation(*node));
-        if self.only_if.as_ref().is_some_and(|expected| !expected.expects(now) || is_renewed(expected)) {
+        // A condition without incarnations stands for any. Yet a late copy of a renewal must not
+        // renew the member again.
+        let is_renewed = |expected: &Configuration| {
+            self.renewed.iter().any(|node| expected.incarnation(*node) != now.incarnation(*node))
+        };
+        if self
+            .only_if
+            .as_ref()
+            .is_some_and(|expected| !expected.expects(now) || is_renewed(expected))
+        {
             return Err(ChangeError::OtherMembers);
         }
-        let named = || [&self.voters, &self.witnesses, &self.learners, &self.gone].into_iter().flatten();
+        let named =
+            || [&self.voters, &self.witnesses, &self.learners, &self.gone].into_iter().flatten();
         let addressed = self.addresses.iter().map(|(node, _)| *node);
-        for listed in [named().copied().collect::<Vec<_>>(), self.renewed.clone(), addressed.collect()] {
+        for listed in
+            [named().copied().collect::<Vec<_>>(), self.renewed.clone(), addressed.collect()]
+        {
             if let Err(ConfigurationError::Duplicate(node)) = set(listed) {
                 return Err(ChangeError::Twice(node));
             }
@@ -173,19 +202,35 @@ impl Change {
         if let Some(node) = self.gone.iter().find(|node| !now.contains(**node)) {
             return Err(ChangeError::NoMember(*node));
         }
-        let becomes_other = |node: &&NodeId| now.contains(**node) && now.is_witness(**node) != self.witnesses.contains(node);
-        if let Some(node) = [&self.voters, &self.witnesses, &self.learners].into_iter().flatten().find(becomes_other) {
+        let becomes_other = |node: &&NodeId| {
+            now.contains(**node) && now.is_witness(**node) != self.witnesses.contains(node)
+        };
+        if let Some(node) = [&self.voters, &self.witnesses, &self.learners]
+            .into_iter()
+            .flatten()
+            .find(becomes_other)
+        {
             return Err(ChangeError::OtherKind(*node));
         }
-        let stay =
-            |nodes: &[NodeId]| nodes.iter().copied().filter(|node| !named().any(|named| named == node)).collect::<Vec<_>>();
-        let voters = stay(&now.voters).into_iter().chain(self.voters.iter().chain(&self.witnesses).copied());
+        let stay = |nodes: &[NodeId]| {
+            nodes
+                .iter()
+                .copied()
+                .filter(|node| !named().any(|named| named == node))
+                .collect::<Vec<_>>()
+        };
+        let voters =
+            stay(&now.voters).into_iter().chain(self.voters.iter().chain(&self.witnesses).copied());
         let learners = stay(&now.learners).into_iter().chain(self.learners.iter().copied());
         let next = Configuration::from_parts(voters, [], learners)?;
         let next = self.describe(next, now)?;
-        // Renewed members have no vote for a while, and all others keep their present places until then.
+        // Renewed members have no vote for a while, and all others keep their present places until
+        // then.
         let stays = |node: &NodeId| !self.renewed.contains(node) || now.is_witness(*node);
-        let meanwhile = Configuration { voters: now.voters.iter().copied().filter(stays).collect(), ..now.clone() };
+        let meanwhile = Configuration {
+            voters: now.voters.iter().copied().filter(stays).collect(),
+            ..now.clone()
+        };
         if !next.can_serve() || now.can_serve() && !meanwhile.can_serve() {
             return Err(ChangeError::Witnesses);
         }
@@ -193,9 +238,15 @@ impl Change {
     }
 
     /// Gives new and renewed members their incarnations, and members their addresses.
-    fn describe(&self, next: Configuration, now: &Configuration) -> Result<Configuration, ChangeError> {
+    fn describe(
+        &self,
+        next: Configuration,
+        now: &Configuration,
+    ) -> Result<Configuration, ChangeError> {
         let mut next = next.with_details_of(now, now);
-        if let Some(node) = self.renewed.iter().find(|node| !(now.contains(**node) && next.contains(**node))) {
+        if let Some(node) =
+            self.renewed.iter().find(|node| !(now.contains(**node) && next.contains(**node)))
+        {
             return Err(ChangeError::Unknown(*node));
         }
         for node in next.members() {
@@ -215,7 +266,12 @@ impl Change {
                 return Err(ChangeError::NoAddress(*node));
             }
             let (incarnation, is_witness) = (next.incarnation(*node), next.is_witness(*node));
-            next.describe(Detail { node: *node, incarnation, is_witness, address: Some(address.as_str().into()) });
+            next.describe(Detail {
+                node: *node,
+                incarnation,
+                is_witness,
+                address: Some(address.as_str().into()),
+            });
         }
         Ok(next)
     }
@@ -225,7 +281,9 @@ impl Change {
 pub(crate) fn is_address(text: &str) -> bool {
     let Some((host, port)) = text.rsplit_once(':') else { return false };
     let is_bracketed = host.starts_with('[') && host.ends_with(']');
-    let is_host = !host.is_empty() && host.bytes().all(|byte| byte.is_ascii_graphic()) && (is_bracketed || !host.contains(':'));
+    let is_host = !host.is_empty()
+        && host.bytes().all(|byte| byte.is_ascii_graphic())
+        && (is_bracketed || !host.contains(':'));
     is_host
         && text.len() <= ADDRESS_BYTES_MAX
         && port.bytes().all(|digit| digit.is_ascii_digit())
@@ -253,8 +311,13 @@ mod tests {
 
     #[test]
     fn a_member_keeps_its_address_until_it_leaves() {
-        let moved = Change::default().at(NodeId(2), "[::1]:7002").apply_to(&three()).expect("an address");
-        let more = Change::default().voter(NodeId(4)).renewed(NodeId(2)).apply_to(&moved).expect("a new member");
+        let moved =
+            Change::default().at(NodeId(2), "[::1]:7002").apply_to(&three()).expect("an address");
+        let more = Change::default()
+            .voter(NodeId(4))
+            .renewed(NodeId(2))
+            .apply_to(&moved)
+            .expect("a new member");
         assert_eq!(more.address(NodeId(2)), Some("[::1]:7002"));
         let gone = Change::default().without(NodeId(2)).apply_to(&more).expect("a member");
         let back = Change::default().voter(NodeId(2)).apply_to(&gone).expect("a new member");
@@ -264,18 +327,31 @@ mod tests {
     #[test]
     fn a_witness_stays_one_until_it_leaves() {
         let four = Change::default().witness(NodeId(4)).apply_to(&three()).expect("a new member");
-        assert!(four.is_voter(NodeId(4)) && four.is_witness(NodeId(4)) && !four.is_witness(NodeId(3)));
-        let renewed = Change::default().renewed(NodeId(4)).at(NodeId(4), "a:1").apply_to(&four).expect("a member");
+        assert!(
+            four.is_voter(NodeId(4)) && four.is_witness(NodeId(4)) && !four.is_witness(NodeId(3))
+        );
+        let renewed = Change::default()
+            .renewed(NodeId(4))
+            .at(NodeId(4), "a:1")
+            .apply_to(&four)
+            .expect("a member");
         assert!(renewed.is_witness(NodeId(4)));
         for change in [Change::default().voter(NodeId(4)), Change::default().learner(NodeId(4))] {
             assert_eq!(change.apply_to(&four), Err(ChangeError::OtherKind(NodeId(4))));
         }
-        assert_eq!(Change::default().witness(NodeId(3)).apply_to(&four), Err(ChangeError::OtherKind(NodeId(3))));
+        assert_eq!(
+            Change::default().witness(NodeId(3)).apply_to(&four),
+            Err(ChangeError::OtherKind(NodeId(3)))
+        );
         let gone = Change::default().without(NodeId(4)).apply_to(&renewed).expect("a member");
         let back = Change::default().voter(NodeId(4)).apply_to(&gone).expect("a new member");
         assert!(!back.is_witness(NodeId(4)));
         assert_eq!(
-            Change::default().without(NodeId(1)).without(NodeId(2)).witness(NodeId(5)).apply_to(&four),
+            Change::default()
+                .without(NodeId(1))
+                .without(NodeId(2))
+                .witness(NodeId(5))
+                .apply_to(&four),
             Err(ChangeError::Witnesses)
         );
     }
@@ -283,8 +359,15 @@ mod tests {
     #[test]
     fn a_new_voter_does_not_stand_in_for_a_renewed_replica() {
         let two = Configuration::of_voters([1, 2].map(NodeId)).expect("two voters");
-        let four = Change::default().witness(NodeId(3)).witness(NodeId(4)).apply_to(&two).expect("half of the voters");
-        assert_eq!(Change::default().renewed(NodeId(2)).voter(NodeId(5)).apply_to(&four), Err(ChangeError::Witnesses));
+        let four = Change::default()
+            .witness(NodeId(3))
+            .witness(NodeId(4))
+            .apply_to(&two)
+            .expect("half of the voters");
+        assert_eq!(
+            Change::default().renewed(NodeId(2)).voter(NodeId(5)).apply_to(&four),
+            Err(ChangeError::Witnesses)
+        );
     }
 
     #[test]
@@ -300,12 +383,28 @@ mod tests {
         let refused = |change: Change| change.apply_to(&three()).expect_err("a mistake");
         let change = Change::default;
         assert_eq!(refused(change().renewed(NodeId(4))), ChangeError::Unknown(NodeId(4)));
-        assert_eq!(refused(change().voter(NodeId(4)).renewed(NodeId(4))), ChangeError::Unknown(NodeId(4)));
-        assert_eq!(refused(change().renewed(NodeId(2)).renewed(NodeId(2))), ChangeError::Twice(NodeId(2)));
-        assert_eq!(refused(change().without(NodeId(2)).at(NodeId(2), "a:1")), ChangeError::Unknown(NodeId(2)));
-        assert_eq!(refused(change().at(NodeId(2), "a:1").at(NodeId(2), "a:2")), ChangeError::Twice(NodeId(2)));
+        assert_eq!(
+            refused(change().voter(NodeId(4)).renewed(NodeId(4))),
+            ChangeError::Unknown(NodeId(4))
+        );
+        assert_eq!(
+            refused(change().renewed(NodeId(2)).renewed(NodeId(2))),
+            ChangeError::Twice(NodeId(2))
+        );
+        assert_eq!(
+            refused(change().without(NodeId(2)).at(NodeId(2), "a:1")),
+            ChangeError::Unknown(NodeId(2))
+        );
+        assert_eq!(
+            refused(change().at(NodeId(2), "a:1").at(NodeId(2), "a:2")),
+            ChangeError::Twice(NodeId(2))
+        );
         for none in ["", "a", "a:", ":1", "a:0", "a:65536", "a:+1", "a b:1", "::1:7000", "a:1\n"] {
-            assert_eq!(refused(change().at(NodeId(2), none)), ChangeError::NoAddress(NodeId(2)), "{none:?}");
+            assert_eq!(
+                refused(change().at(NodeId(2), none)),
+                ChangeError::NoAddress(NodeId(2)),
+                "{none:?}"
+            );
         }
     }
 

@@ -1,13 +1,15 @@
-//! The members of a cluster: voters and learners, their incarnations and addresses, and changes of them.
+//! The members of a cluster: voters and learners, their incarnations and addresses, and changes of
+//! them.
 //!
-//! While several voters change at once, a configuration has two sets of voters, and a quorum needs a majority of each (joint
-//! consensus: paper, §6).
+//! While several voters change at once, a configuration has two sets of voters, and a quorum needs
+//! a majority of each (joint consensus: paper, §6).
 //!
-//! A member that lost its disk has forgotten its votes and entries, so it must not count as the same member. It begins a new
-//! *incarnation*, and messages to and from earlier ones are refused. Each node that joins gets the next number, so no two
-//! lives of a node ever share one.
+//! A member that lost its disk has forgotten its votes and entries, so it must not count as the
+//! same member. It begins a new *incarnation*, and messages to and from earlier ones are refused.
+//! Each node that joins gets the next number, so no two lives of a node ever share one.
 //!
-//! A *witness* votes and keeps the log, but no state machine. It breaks ties at the cost of a disk (thesis, §11.7.2).
+//! A *witness* votes and keeps the log, but no state machine. It breaks ties at the cost of a disk
+//! (thesis, §11.7.2).
 //! Not here: the steps of a change (`core::membership`). Read next: [`Change`].
 
 mod change;
@@ -80,8 +82,8 @@ impl Configuration {
         Self::from_parts(voters, [], [])
     }
 
-    /// Builds a configuration from its three sets, as a log or a peer provides them. A node may be a voter and an
-    /// outgoing voter at once.
+    /// Builds a configuration from its three sets, as a log or a peer provides them. A node may be
+    /// a voter and an outgoing voter at once.
     ///
     /// # Errors
     /// If there is no voter, one is listed twice in a set, or a learner votes.
@@ -90,7 +92,9 @@ impl Configuration {
     /// use squall_raft::membership::{Configuration, ConfigurationError};
     /// use squall_raft::types::NodeId;
     ///
-    /// let joint = Configuration::from_parts([1, 2].map(NodeId), [2, 3].map(NodeId), [4].map(NodeId)).unwrap();
+    /// let joint = Configuration::from_parts(
+    ///     [1, 2].map(NodeId), [2, 3].map(NodeId), [4].map(NodeId)
+    /// ).unwrap();
     /// assert!(joint.is_joint());
     /// let both = Configuration::from_parts([NodeId(1)], [], [NodeId(1)]);
     /// assert_eq!(both, Err(ConfigurationError::Duplicate(NodeId(1))));
@@ -111,8 +115,8 @@ impl Configuration {
         }
     }
 
-    /// The same members and a witness, with which the cluster starts. [`Change::witness`] adds one later. Witnesses must not be a
-    /// majority.
+    /// The same members and a witness, with which the cluster starts. [`Change::witness`] adds one
+    /// later. Witnesses must not be a majority.
     ///
     /// # Errors
     /// If the node is a member already.
@@ -121,7 +125,8 @@ impl Configuration {
     /// use squall_raft::membership::Configuration;
     /// use squall_raft::types::NodeId;
     ///
-    /// let members = Configuration::of_voters([1, 2].map(NodeId)).unwrap().with_witness(NodeId(3)).unwrap();
+    /// let members =
+    ///     Configuration::of_voters([1, 2].map(NodeId)).unwrap().with_witness(NodeId(3)).unwrap();
     /// assert!(members.is_voter(NodeId(3)) && members.is_witness(NodeId(3)));
     /// ```
     pub fn with_witness(mut self, node: NodeId) -> Result<Self, ConfigurationError> {
@@ -129,7 +134,12 @@ impl Configuration {
             return Err(ConfigurationError::Duplicate(node));
         }
         self.voters.insert(self.voters.partition_point(|known| *known < node), node);
-        self.describe(Detail { node, incarnation: Incarnation::default(), is_witness: true, address: None });
+        self.describe(Detail {
+            node,
+            incarnation: Incarnation::default(),
+            is_witness: true,
+            address: None,
+        });
         Ok(self)
     }
 
@@ -169,7 +179,8 @@ impl Configuration {
         self.is_voter(node) || self.learners.binary_search(&node).is_ok()
     }
 
-    /// The incarnation of a member. It is 0 for those that the cluster started with, and for nodes that are no members.
+    /// The incarnation of a member. It is 0 for those that the cluster started with, and for nodes
+    /// that are no members.
     #[must_use]
     pub fn incarnation(&self, node: NodeId) -> Incarnation {
         self.detail(node).map_or_else(Incarnation::default, |detail| detail.incarnation)
@@ -188,8 +199,8 @@ impl Configuration {
         self.detail(node)?.address.as_deref()
     }
 
-    /// Returns whether each majority has a member with a state machine. Otherwise, the state could be behind what is committed, and
-    /// the log that witnesses keep is short.
+    /// Returns whether each majority has a member with a state machine. Otherwise, the state could
+    /// be behind what is committed, and the log that witnesses keep is short.
     pub(crate) fn can_serve(&self) -> bool {
         self.voters.iter().filter(|node| self.is_witness(**node)).count() * 2 <= self.voters.len()
     }
@@ -219,33 +230,46 @@ impl Configuration {
         self.details().map_or(Incarnation(0), |details| details.latest)
     }
 
-    /// The same roles, with what a log or a peer tells about the members. `None` if it does not fit them.
+    /// The same roles, with what a log or a peer tells about the members. `None` if it does not fit
+    /// them.
     pub(crate) fn with_details(self, details: Details) -> Option<Self> {
-        let is_right = |detail: &Detail| self.contains(detail.node) && detail.incarnation <= details.latest;
+        let is_right =
+            |detail: &Detail| self.contains(detail.node) && detail.incarnation <= details.latest;
         let ascends = details.members.windows(2).all(|pair| pair[0].node < pair[1].node);
         let is_right = ascends && details.members.iter().all(is_right);
-        is_right.then(|| Self { details: (details != Details::default()).then(|| details.into()), ..self })
+        is_right.then(|| Self {
+            details: (details != Details::default()).then(|| details.into()),
+            ..self
+        })
     }
 
     /// Returns whether the roles are the same, and the details as well if there are any here.
     fn expects(&self, other: &Self) -> bool {
-        let same_roles = (&self.voters, &self.outgoing, &self.learners) == (&other.voters, &other.outgoing, &other.learners);
+        let same_roles = (&self.voters, &self.outgoing, &self.learners)
+            == (&other.voters, &other.outgoing, &other.learners);
         same_roles && (self.has_only_roles() || self.details == other.details)
     }
 
-    /// Returns whether a member of another configuration has no vote here, or has it in another incarnation.
+    /// Returns whether a member of another configuration has no vote here, or has it in another
+    /// incarnation.
     pub(crate) fn lacks_voter(&self, node: NodeId, of: &Self) -> bool {
         !self.is_voter(node) || self.incarnation(node) != of.incarnation(node)
     }
 
     /// The next step of a change. New voters become learners first.
     pub(crate) fn step_towards(&self, to: &Self) -> Self {
-        let newcomers: Vec<NodeId> = to.voters.iter().copied().filter(|node| self.lacks_voter(*node, to)).collect();
-        let learns = |node: &NodeId| self.contains(*node) && self.incarnation(*node) == to.incarnation(*node);
+        let newcomers: Vec<NodeId> =
+            to.voters.iter().copied().filter(|node| self.lacks_voter(*node, to)).collect();
+        let learns = |node: &NodeId| {
+            self.contains(*node) && self.incarnation(*node) == to.incarnation(*node)
+        };
         if self.is_joint() {
             self.without_outgoing()
-        } else if let Some(renewed) = self.voters.iter().find(|node| to.contains(**node) && self.lacks_voter(**node, to)) {
-            // Each voter that begins a new incarnation loses its vote in a step of its own, so that quorums overlap.
+        } else if let Some(renewed) =
+            self.voters.iter().find(|node| to.contains(**node) && self.lacks_voter(**node, to))
+        {
+            // Each voter that begins a new incarnation loses its vote in a step of its own, so that
+            // quorums overlap.
             self.with_learners(&[*renewed], to)
         } else if newcomers.iter().all(learns) {
             self.towards(to)
@@ -254,16 +278,21 @@ impl Configuration {
         }
     }
 
-    /// The next step towards another configuration: that one if at most one voter differs, or both sets of voters.
+    /// The next step towards another configuration: that one if at most one voter differs, or both
+    /// sets of voters.
     ///
-    /// Two sets of voters have no place for a voter that shall become a learner. The next leader would take it for one that leaves. So
-    /// such voters lose their votes last, each in a step of its own.
+    /// Two sets of voters have no place for a voter that shall become a learner. The next leader
+    /// would take it for one that leaves. So such voters lose their votes last, each in a step of
+    /// its own.
     pub(crate) fn towards(&self, to: &Self) -> Self {
-        let lacks = |one: &[NodeId], other: &[NodeId]| one.iter().filter(|node| !other.contains(node)).count();
+        let lacks = |one: &[NodeId], other: &[NodeId]| {
+            one.iter().filter(|node| !other.contains(node)).count()
+        };
         if lacks(&self.voters, &to.voters) + lacks(&to.voters, &self.voters) <= 1 {
             return to.clone();
         }
-        let mut later: Vec<NodeId> = to.learners.iter().copied().filter(|node| self.voters.contains(node)).collect();
+        let mut later: Vec<NodeId> =
+            to.learners.iter().copied().filter(|node| self.voters.contains(node)).collect();
         if later.is_empty() {
             let joint = Self { outgoing: self.voters.clone(), details: None, ..to.clone() };
             return joint.with_details_of(to, self);
@@ -273,7 +302,12 @@ impl Configuration {
         }
         let voters: BTreeSet<NodeId> = to.voters.iter().chain(&later).copied().collect();
         let learners = to.learners.iter().copied().filter(|node| !later.contains(node)).collect();
-        let first = Self { voters: voters.into_iter().collect(), outgoing: Vec::new(), learners, details: None };
+        let first = Self {
+            voters: voters.into_iter().collect(),
+            outgoing: Vec::new(),
+            learners,
+            details: None,
+        };
         self.towards(&first.with_details_of(to, self))
     }
 
@@ -283,13 +317,17 @@ impl Configuration {
         next.with_details_of(self, self)
     }
 
-    /// The same voters, but those that begin a new incarnation, and more learners as another configuration describes them.
+    /// The same voters, but those that begin a new incarnation, and more learners as another
+    /// configuration describes them.
     fn with_learners(&self, more: &[NodeId], to: &Self) -> Self {
-        let voters: Vec<NodeId> = self.voters.iter().copied().filter(|node| !more.contains(node)).collect();
+        let voters: Vec<NodeId> =
+            self.voters.iter().copied().filter(|node| !more.contains(node)).collect();
         let learners: BTreeSet<NodeId> = self.learners.iter().chain(more).copied().collect();
         let next = Self { voters, learners: learners.into_iter().collect(), ..self.clone() };
         let mut next = next.with_details_of(self, self);
-        more.iter().filter_map(|node| to.detail(*node)).for_each(|detail| next.describe(detail.clone()));
+        more.iter()
+            .filter_map(|node| to.detail(*node))
+            .for_each(|detail| next.describe(detail.clone()));
         next
     }
 
@@ -316,7 +354,8 @@ impl Configuration {
     /// All members, each once, in ascending order.
     #[must_use]
     pub fn members(&self) -> Vec<NodeId> {
-        let all: BTreeSet<NodeId> = [&self.voters, &self.outgoing, &self.learners].into_iter().flatten().copied().collect();
+        let all: BTreeSet<NodeId> =
+            [&self.voters, &self.outgoing, &self.learners].into_iter().flatten().copied().collect();
         all.into_iter().collect()
     }
 }
@@ -339,9 +378,13 @@ mod tests {
 
     prop_compose! {
         /// Each of six nodes has a vote, the log only, or neither. There is at least one voter.
-        fn members()(places in prop::collection::vec(0..3_u8, 5), voter in 1..=6_u64) -> Configuration {
-            let others: Vec<(NodeId, u8)> = (1..=6).filter(|node| *node != voter).map(NodeId).zip(places).collect();
-            let of = |place: u8| others.iter().filter(move |(_, has)| *has == place).map(|(node, _)| *node);
+        fn members()(
+            places in prop::collection::vec(0..3_u8, 5), voter in 1..=6_u64
+        ) -> Configuration {
+            let others: Vec<(NodeId, u8)> =
+                (1..=6).filter(|node| *node != voter).map(NodeId).zip(places).collect();
+            let of = |place: u8| others.iter()
+                .filter(move |(_, has)| *has == place).map(|(node, _)| *node);
             Configuration::from_parts(of(0).chain([NodeId(voter)]), [], of(1)).expect("members")
         }
     }
@@ -352,7 +395,8 @@ mod tests {
         /// If a leader is lost on the way, the next one ends a joint step and goes no further.
         #[test]
         fn whoever_stays_a_member_is_one_all_the_way(from in members(), to in members()) {
-            let stays: Vec<NodeId> = from.members().into_iter().filter(|node| to.contains(*node)).collect();
+            let stays: Vec<NodeId> =
+                from.members().into_iter().filter(|node| to.contains(*node)).collect();
             let mut now = from;
             for _ in 0..12 {
                 if now == to {
@@ -360,7 +404,9 @@ mod tests {
                 }
                 let next = now.towards(&to);
                 now = if next.is_joint() { next.without_outgoing() } else { next };
-                prop_assert!(stays.iter().all(|node| now.contains(*node)), "{now:?} lacks one of {stays:?}");
+                prop_assert!(
+                    stays.iter().all(|node| now.contains(*node)), "{now:?} lacks one of {stays:?}"
+                );
             }
             prop_assert!(false, "found no end of the steps to {to:?}");
         }

@@ -1,7 +1,7 @@
 //! Applying committed entries: within the step that commits them, or in the background.
 //!
-//! A command may take seconds, and consensus must not wait for it. So a driver takes the state machine out of the node as a
-//! [`Job`], runs it on another thread, and gives it back:
+//! A command may take seconds, and consensus must not wait for it. So a driver takes the state
+//! machine out of the node as a [`Job`], runs it on another thread, and gives it back:
 //!
 //! ```text
 //!  commit ----> commands_waiting() ----> take_job() ----> Job::run() ----> finish() ----> answers, observations
@@ -9,8 +9,8 @@
 //!                                          +---- its state machine ---------+
 //! ```
 //!
-//! A simulated world has no threads. If its configuration gives commands a duration, the node does the job itself when that
-//! time has passed.
+//! A simulated world has no threads. If its configuration gives commands a duration, the node does
+//! the job itself when that time has passed.
 //!
 //! Not here: sessions and the state machine ([`crate::applier`]).
 
@@ -38,8 +38,8 @@ use crate::types::{LocalTime, LogId, LogIndex};
 pub(super) enum Pace {
     /// In the step that commits them.
     AtOnce,
-    /// In the step that commits them, unless they are many, as after a restart. Those wait until the driver takes a job, and so does
-    /// a snapshot of the state.
+    /// In the step that commits them, unless they are many, as after a restart. Those wait until
+    /// the driver takes a job, and so does a snapshot of the state.
     Quickly,
     /// After a simulated time.
     Simulated,
@@ -67,7 +67,8 @@ pub(super) struct Seat<S> {
     counted: LogIndex,
     /// Payload bytes between commit and apply.
     unapplied_bytes: u64,
-    /// The entries of the next job. They are kept here, because a small cache may let them go again at any time.
+    /// The entries of the next job. They are kept here, because a small cache may let them go again
+    /// at any time.
     next: Vec<Entry>,
     /// The end of the simulated work.
     due: Option<LocalTime>,
@@ -76,7 +77,16 @@ pub(super) struct Seat<S> {
 impl<S: StateMachine> Seat<S> {
     pub const fn new(applier: Applier<S>) -> Self {
         let (applied, bound) = (applier.applied(), *applier.bound());
-        Self { applier: Some(applier), applied, bound, job: 0, counted: applied, unapplied_bytes: 0, next: Vec::new(), due: None }
+        Self {
+            applier: Some(applier),
+            applied,
+            bound,
+            job: 0,
+            counted: applied,
+            unapplied_bytes: 0,
+            next: Vec::new(),
+            due: None,
+        }
     }
 
     /// The applier, unless a job has it.
@@ -113,7 +123,8 @@ impl<S: StateMachine> Seat<S> {
         Some(applier)
     }
 
-    /// Puts an applier in its place that was restored from a snapshot. A job that is in flight counts no more.
+    /// Puts an applier in its place that was restored from a snapshot. A job that is in flight
+    /// counts no more.
     pub fn replace(&mut self, applier: Applier<S>) {
         *self = Self { job: self.job + 1, ..Self::new(applier) };
     }
@@ -151,7 +162,8 @@ impl<S: StateMachine> Seat<S> {
 pub struct Job<S> {
     number: u64,
     applier: Applier<S>,
-    /// The facts about a snapshot that must be begun first, and whether it needs a file even if it is a light one.
+    /// The facts about a snapshot that must be begun first, and whether it needs a file even if it
+    /// is a light one.
     saves: Option<(SnapshotHeader, bool)>,
     saved: Option<Begun<S>>,
     entries: Vec<Entry>,
@@ -185,7 +197,8 @@ impl<S: StateMachine> Job<S> {
         &self.applier
     }
 
-    /// Applies the commands, at least one of them, until `continues` returns false. The others stay with the node.
+    /// Applies the commands, at least one of them, until `continues` returns false. The others stay
+    /// with the node.
     pub fn run(&mut self, mut continues: impl FnMut() -> bool) {
         if let Some((header, needs_file)) = self.saves.take() {
             self.saved = Some(persisted::begin(&mut self.applier, header, needs_file));
@@ -201,47 +214,62 @@ impl<S: StateMachine> Job<S> {
 
 /// The driver's side.
 impl<S: StateMachine> Node<S> {
-    /// Leaves the work of the state machine to [`Self::take_job`], unless its commands are [quick](StateMachine::is_quick).
+    /// Leaves the work of the state machine to [`Self::take_job`], unless its commands are
+    /// [quick](StateMachine::is_quick).
     ///
-    /// The node then continues while a command takes its time. It has no [applier](Self::applier) meanwhile.
+    /// The node then continues while a command takes its time. It has no [applier](Self::applier)
+    /// meanwhile.
     pub fn apply_when_asked(&mut self) {
         let is_quick = self.config.machine.is_quick() && self.pace == Pace::AtOnce;
         self.pace = if is_quick { Pace::Quickly } else { Pace::WhenAsked };
     }
 
-    /// The indexes of the commands in the next job. `None` if there is no job, or if one is in flight. A job without commands begins a
-    /// snapshot.
+    /// The indexes of the commands in the next job. `None` if there is no job, or if one is in
+    /// flight. A job without commands begins a snapshot.
     #[must_use]
     pub fn commands_waiting(&self) -> Option<Range<u64>> {
-        let Running { seat, snapshots, .. } = self.running().filter(|_| matches!(self.pace, Pace::Quickly | Pace::WhenAsked))?;
+        let Running { seat, snapshots, .. } =
+            self.running().filter(|_| matches!(self.pace, Pace::Quickly | Pace::WhenAsked))?;
         let applied = seat.here()?.applied();
         let next = applied.next().0;
         let waits = !seat.next.is_empty() || snapshots.may_take(applied);
         waits.then_some(next..next + seat.next.len() as u64)
     }
 
-    /// Takes the state machine out of the node, with the commands that it must apply next. No more than
-    /// [`append_bytes_max`](crate::config::Limits::append_bytes_max) bytes of them, unless one is larger.
+    /// Takes the state machine out of the node, with the commands that it must apply next. No more
+    /// than [`append_bytes_max`](crate::config::Limits::append_bytes_max) bytes of them, unless one
+    /// is larger.
     pub fn take_job(&mut self) -> Option<Job<S>> {
         self.commands_waiting()?;
         self.lend()
     }
 
-    /// Takes the state machine out of the node for a read, as a job without commands. `None` if it is not there.
+    /// Takes the state machine out of the node for a read, as a job without commands. `None` if it
+    /// is not there.
     #[cfg(feature = "driver")]
     pub(crate) fn take_for_reading(&mut self) -> Option<Job<S>> {
         let NodePhase::Running(running) = &mut self.phase else { return None };
         let applier = running.seat.take()?;
-        Some(Job { number: running.seat.job, applier, saves: None, saved: None, entries: Vec::new(), done: Vec::new() })
+        Some(Job {
+            number: running.seat.job,
+            applier,
+            saves: None,
+            saved: None,
+            entries: Vec::new(),
+            done: Vec::new(),
+        })
     }
 
     /// The header of a snapshot up to an applied entry; `None` if the log no longer has that entry.
     #[cfg(feature = "driver")]
     pub(crate) fn header_at(&self, index: LogIndex) -> Option<SnapshotHeader> {
-        self.core().filter(|core| core.log().id_at(index).is_some()).map(|core| header(&self.config.raft, core, index))
+        self.core()
+            .filter(|core| core.log().id_at(index).is_some())
+            .map(|core| header(&self.config.raft, core, index))
     }
 
-    /// The reason why the state machine cannot continue. The one of the settings speaks for those that are being restored.
+    /// The reason why the state machine cannot continue. The one of the settings speaks for those
+    /// that are being restored.
     #[cfg(feature = "driver")]
     #[inline]
     pub(crate) fn machine_failure(&self) -> Option<&str> {
@@ -252,10 +280,17 @@ impl<S: StateMachine> Node<S> {
         let NodePhase::Running(running) = &mut self.phase else { return None };
         let Running { core, seat, snapshots, .. } = &mut **running;
         let applier = seat.take()?;
-        let saves = snapshots
-            .may_take(seat.applied)
-            .then(|| (header(&self.config.raft, core, seat.applied), snapshots.needs_file(seat.applied)));
-        Some(Job { number: seat.job, applier, saves, saved: None, entries: take(&mut seat.next), done: Vec::new() })
+        let saves = snapshots.may_take(seat.applied).then(|| {
+            (header(&self.config.raft, core, seat.applied), snapshots.needs_file(seat.applied))
+        });
+        Some(Job {
+            number: seat.job,
+            applier,
+            saves,
+            saved: None,
+            entries: take(&mut seat.next),
+            done: Vec::new(),
+        })
     }
 
     /// Takes the state machine back, and answers the clients whose commands it has applied.
@@ -266,7 +301,8 @@ impl<S: StateMachine> Node<S> {
         }
         running.seat.applier = Some(job.applier);
         for applied in job.done {
-            running.seat.unapplied_bytes = running.seat.unapplied_bytes.saturating_sub(applied.bytes);
+            running.seat.unapplied_bytes =
+                running.seat.unapplied_bytes.saturating_sub(applied.bytes);
             running.publish(applied, out);
         }
         running.core.note_unapplied(running.seat.unapplied_bytes);
@@ -303,14 +339,21 @@ impl<S: StateMachine> Running<S> {
             Pace::AtOnce => true,
             Pace::Quickly => {
                 let many = u64::from(config.limits.append_entries_max);
-                self.seat.next.is_empty() && self.core.commit_index().0 <= self.seat.applied().0.saturating_add(many)
+                self.seat.next.is_empty()
+                    && self.core.commit_index().0 <= self.seat.applied().0.saturating_add(many)
             }
             Pace::Simulated | Pace::WhenAsked => false,
         }
     }
 
     /// Prepares the next job: counts what waits, and reads it if it is not in memory.
-    pub(super) fn prepare_job(&mut self, now: LocalTime, config: &Config, pace: Pace, store: &mut Wal) {
+    pub(super) fn prepare_job(
+        &mut self,
+        now: LocalTime,
+        config: &Config,
+        pace: Pace,
+        store: &mut Wal,
+    ) {
         let Self { core, seat, .. } = self;
         seat.counted = seat.counted.max(seat.applied());
         while seat.counted < core.commit_index() {
@@ -325,21 +368,28 @@ impl<S: StateMachine> Running<S> {
         if next <= core.commit_index() {
             match core.log().payload(next) {
                 View::Ready(_) => {
-                    let entries = core.log().run(next, core.commit_index(), config.limits.append_bytes_max);
+                    let entries =
+                        core.log().run(next, core.commit_index(), config.limits.append_bytes_max);
                     seat.next = entries.take(config.limits.append_entries_max as usize).collect();
                 }
                 View::Pending => core.log().id_at(next).into_iter().for_each(|id| store.fetch(id)),
                 View::Damaged(id) => core.lack(id),
             }
         }
-        if pace == Pace::Simulated && seat.due.is_none() && (!seat.next.is_empty() || self.snapshots.may_take(seat.applied())) {
+        if pace == Pace::Simulated
+            && seat.due.is_none()
+            && (!seat.next.is_empty() || self.snapshots.may_take(seat.applied()))
+        {
             let commands = seat.next.iter().map(|entry| entry.id.index.0);
-            let took_ns = commands.map(|index| duration_ns(config.apply_time_ns, config.cluster.0, index)).sum();
+            let took_ns = commands
+                .map(|index| duration_ns(config.apply_time_ns, config.cluster.0, index))
+                .sum();
             seat.due = Some(now.plus_ns(took_ns));
         }
     }
 
-    /// Lets a snapshot become due if the state machine wants one, and has applied anything since the latest one.
+    /// Lets a snapshot become due if the state machine wants one, and has applied anything since
+    /// the latest one.
     #[inline]
     fn schedule_wanted_snapshot(&mut self) {
         if self.seat.here().is_some_and(|applier| applier.machine().wants_snapshot()) {
@@ -376,15 +426,19 @@ impl<S: StateMachine> Running<S> {
 /// The facts about a snapshot of the state at an applied index.
 pub(super) fn header(config: &Config, core: &Core, applied: LogIndex) -> SnapshotHeader {
     let last = core.log().id_at(applied).unwrap_or_default();
-    mutant!(config, SnapshotIndexTooHigh, last = core.log().id_at(last.index.next()).unwrap_or(last));
+    mutant!(
+        config,
+        SnapshotIndexTooHigh,
+        last = core.log().id_at(last.index.next()).unwrap_or(last)
+    );
     let hash = core.log().hash_at(last.index).unwrap_or_default();
     let members = core.members_at(last.index);
     mutant!(config, SnapshotHasOldMembers, members = core.members_before_last_change(last.index));
     SnapshotHeader { cluster: config.cluster, last, hash, members: members.clone() }
 }
 
-/// The simulated duration of the command at an index, which is the same at all members. Most commands take the shortest time,
-/// and one in 32 takes any time up to the longest.
+/// The simulated duration of the command at an index, which is the same at all members. Most
+/// commands take the shortest time, and one in 32 takes any time up to the longest.
 #[doc(hidden)]
 #[must_use]
 pub fn duration_ns((shortest, longest): (u64, u64), cluster: u64, index: u64) -> u64 {

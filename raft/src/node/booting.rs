@@ -1,9 +1,10 @@
-//! The part of a boot between the log and the first step: restoring the state machine from the newest whole snapshot, and making the
-//! core.
+//! The part of a boot between the log and the first step: restoring the state machine from the
+//! newest whole snapshot, and making the core.
 //!
-//! A snapshot that is [damaged or unreadable](crate::store::rereads) is skipped. An older one, or the beginning of the log, takes its
-//! place if the log still reaches it.
-//! Not here: reading the log ([`crate::store::recovery`]), reading one snapshot ([`super::restore`]).
+//! A snapshot that is [damaged or unreadable](crate::store::rereads) is skipped. An older one, or
+//! the beginning of the log, takes its place if the log still reaches it.
+//! Not here: reading the log ([`crate::store::recovery`]), reading one snapshot
+//! ([`super::restore`]).
 
 use super::applying::Seat;
 use super::identity::Digests;
@@ -13,7 +14,10 @@ use super::restore::{Restore, Restored};
 use super::snapshots::Snapshots;
 use super::unreadable::Unreadable;
 use super::waiting::Waiting;
-use super::{EffectSink, HaltReason, Node, NodeConfig, NodePhase, Running, UnderWay, Work, persisted, receiving};
+use super::{
+    EffectSink, HaltReason, Node, NodeConfig, NodePhase, Running, UnderWay, Work, persisted,
+    receiving,
+};
 use crate::applier::{Applier, StateMachine};
 use crate::core::{self, Core};
 use crate::entry::Payload;
@@ -49,27 +53,48 @@ enum Next<S> {
     StartsEmpty(Box<Recovered>, Skipped),
 }
 
-/// Returns whether a node can start from a snapshot. Its last entry is in the log, or the log ends before it. Then the snapshot takes
-/// the place of the whole log, because all that it covers is committed.
+/// Returns whether a node can start from a snapshot. Its last entry is in the log, or the log ends
+/// before it. Then the snapshot takes the place of the whole log, because all that it covers is
+/// committed.
 pub(super) fn fits(log: &LogView, last: LogId) -> bool {
     log.holds(last) || last.index > log.last().index
 }
 
 impl<S: StateMachine> Booting<S> {
     /// Begins with the newest snapshot that fits the log.
-    fn begin(recovered: Recovered, skipped: Skipped, store: &mut Wal, out: &mut impl Output) -> Next<S> {
+    fn begin(
+        recovered: Recovered,
+        skipped: Skipped,
+        store: &mut Wal,
+        out: &mut impl Output,
+    ) -> Next<S> {
         let snapshots = recovered.snapshots.iter().map(|(last, _)| *last);
-        let newest = snapshots.filter(|last| fits(&recovered.log, *last) && skipped.iter().all(|(other, _)| other != last)).max();
+        let newest = snapshots
+            .filter(|last| {
+                fits(&recovered.log, *last) && skipped.iter().all(|(other, _)| other != last)
+            })
+            .max();
         let Some(last) = newest else { return Next::StartsEmpty(Box::new(recovered), skipped) };
         let restore = Restore::begin(last);
         let reading = store.start_background_op(restore.next_read(), out);
-        Next::Reads(Box::new(Self { recovered, restore, reading, rereads: Rereads::default(), skipped }))
+        Next::Reads(Box::new(Self {
+            recovered,
+            restore,
+            reading,
+            rereads: Rereads::default(),
+            skipped,
+        }))
     }
 
     /// The snapshot that is being restored.
     pub fn in_flight(&self) -> UnderWay {
         let last = self.restore.last();
-        let total_bytes = self.recovered.snapshots.iter().find(|(found, _)| *found == last).map(|(_, bytes)| *bytes);
+        let total_bytes = self
+            .recovered
+            .snapshots
+            .iter()
+            .find(|(found, _)| *found == last)
+            .map(|(_, bytes)| *bytes);
         UnderWay { work: Work::Restoring, last, bytes: self.restore.bytes(), total_bytes }
     }
 
@@ -108,13 +133,20 @@ impl<S: StateMachine> Booting<S> {
 
 impl<S: StateMachine> Node<S> {
     /// Restores the state machine for a log that was read.
-    pub(super) fn restore(&mut self, now: LocalTime, recovered: Recovered, out: &mut Effects<Self>) {
+    pub(super) fn restore(
+        &mut self,
+        now: LocalTime,
+        recovered: Recovered,
+        out: &mut Effects<Self>,
+    ) {
         let persisted = persisted::restore(&self.config, &recovered.log);
         if self.config.machine.failure().is_some() {
             // A fresh database would take the place of one that may be whole.
             return self.halt(HaltReason::Machine, None, out);
         }
-        if let Some(restored) = persisted.filter(|(header, _)| !persisted::is_outdated(&self.config, header, &recovered)) {
+        if let Some(restored) = persisted
+            .filter(|(header, _)| !persisted::is_outdated(&self.config, header, &recovered))
+        {
             return self.start_running(now, recovered, &[], Some(restored), out);
         }
         let next = Booting::begin(recovered, Vec::new(), &mut self.store, out);
@@ -129,7 +161,9 @@ impl<S: StateMachine> Node<S> {
         result: &Result<DiskReply, DiskError>,
         out: &mut Effects<Self>,
     ) {
-        if let NodePhase::Restoring(booting) = std::mem::replace(&mut self.phase, NodePhase::Recovering) {
+        if let NodePhase::Restoring(booting) =
+            std::mem::replace(&mut self.phase, NodePhase::Recovering)
+        {
             let next = booting.disk_done(&self.config, op, result, &mut self.store, out);
             self.boot_on(now, next, out);
         }
@@ -144,10 +178,14 @@ impl<S: StateMachine> Node<S> {
             Next::Starts(booting, restored) => (booting.recovered, booting.skipped, Some(restored)),
             Next::StartsEmpty(recovered, skipped) => (*recovered, skipped, None),
         };
-        skipped.iter().for_each(|(last, _)| out.observe(Observation::SnapshotDropped { last: *last }));
+        skipped
+            .iter()
+            .for_each(|(last, _)| out.observe(Observation::SnapshotDropped { last: *last }));
         // An outdated database may still be the newest state that can be read.
-        let persisted = skipped.first().and_then(|_| persisted::restore(&self.config, &recovered.log));
-        let restored = restored.into_iter().chain(persisted).max_by_key(|(header, _)| header.last.index);
+        let persisted =
+            skipped.first().and_then(|_| persisted::restore(&self.config, &recovered.log));
+        let restored =
+            restored.into_iter().chain(persisted).max_by_key(|(header, _)| header.last.index);
         if restored.is_none()
             && recovered.log.head().index > LogIndex(0)
             && !may_get_another(&recovered, self.config.raft.me.node)
@@ -159,7 +197,9 @@ impl<S: StateMachine> Node<S> {
 
     fn halt_without_state(&mut self, skipped: &[(LogId, Condition)], out: &mut Effects<Self>) {
         let error = skipped.iter().find_map(|(_, condition)| match *condition {
-            Condition::Unreadable(error) => Some(Box::new(StoreError::Disk { doing: "reading the snapshot", error })),
+            Condition::Unreadable(error) => {
+                Some(Box::new(StoreError::Disk { doing: "reading the snapshot", error }))
+            }
             Condition::Damaged => None,
         });
         let reason = if error.is_some() {
@@ -180,10 +220,14 @@ impl<S: StateMachine> Node<S> {
         restored: Option<Restored<S>>,
         out: &mut Effects<Self>,
     ) {
-        let Recovered { hard_state, mut log, torn_bytes, snapshots, snapshot_parts, published, .. } = recovered;
+        let Recovered {
+            hard_state, mut log, torn_bytes, snapshots, snapshot_parts, published, ..
+        } = recovered;
         let is_lost = restored.is_none() && log.head().index > LogIndex(0);
         // Nothing else has the state that is lost, and the next start may be able to read it.
-        let helps = |last: LogId| fits(&log, last) && (is_lost || !skipped.contains(&(last, Condition::Damaged)));
+        let helps = |last: LogId| {
+            fits(&log, last) && (is_lost || !skipped.contains(&(last, Condition::Damaged)))
+        };
         let snapshots = snapshots.into_iter().partition(|(last, _)| helps(*last));
         let (restored, applier) = restored.unzip();
         let lost = published.filter(|_| is_lost);
@@ -196,11 +240,20 @@ impl<S: StateMachine> Node<S> {
             }
             None => (log.last(), log.hash_at(log.last().index).unwrap_or_default()),
         };
-        out.observe(Observation::Recovered { term: hard_state.term, vote: hard_state.vote, last, hash, torn_bytes });
+        out.observe(Observation::Recovered {
+            term: hard_state.term,
+            vote: hard_state.vote,
+            last,
+            hash,
+            torn_bytes,
+        });
         let boot = Boot { now, ..self.boot };
-        let applier =
-            applier.map_or_else(|| Applier::new(self.config.machine.fresh(), &self.config.raft.limits), |applier| *applier);
-        let mut core = Core::new(self.config.raft.clone(), boot, core::Restored { hard_state, log });
+        let applier = applier.map_or_else(
+            || Applier::new(self.config.machine.fresh(), &self.config.raft.limits),
+            |applier| *applier,
+        );
+        let mut core =
+            Core::new(self.config.raft.clone(), boot, core::Restored { hard_state, log });
         self.identity.iter().for_each(|identity| core.sign_with(identity.tag()));
         core.take_parts_ahead(receiving::room_bytes(&self.config.raft.limits));
         core.probe_disks();
@@ -226,15 +279,20 @@ impl<S: StateMachine> Node<S> {
             self.take_over(now, None, &header, None, out);
         } else if let (Some(header), NodePhase::Running(running)) = (lost, &mut self.phase) {
             let Running { core, outbox, waiting, snapshots, .. } = &mut **running;
-            core.lack_state(&header, &mut EffectSink { store: &mut self.store, outbox, waiting, snapshots, out });
+            core.lack_state(
+                &header,
+                &mut EffectSink { store: &mut self.store, outbox, waiting, snapshots, out },
+            );
         }
         self.keep_in_touch(now, out);
     }
 }
 
-/// Returns whether another member may send the snapshot that the log names. A single member may have got company since.
+/// Returns whether another member may send the snapshot that the log names. A single member may
+/// have got company since.
 fn may_get_another(recovered: &Recovered, me: NodeId) -> bool {
     let Some(lost) = &recovered.published else { return false };
     let mut later = recovered.log.iter().filter(|(id, _)| id.index > lost.last.index);
-    lost.has_others(me) || later.any(|(_, payload)| matches!(payload, View::Ready(Payload::Configuration(_))))
+    lost.has_others(me)
+        || later.any(|(_, payload)| matches!(payload, View::Ready(Payload::Configuration(_))))
 }

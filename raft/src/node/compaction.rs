@@ -1,4 +1,5 @@
-//! The part of a node that takes snapshots when they are due, purges the log after them, and takes a leader's snapshot over.
+//! The part of a node that takes snapshots when they are due, purges the log after them, and takes
+//! a leader's snapshot over.
 //!
 //! Not here: the files ([`super::snapshots`]), the rules of consensus ([`crate::core::snapshots`]).
 
@@ -32,12 +33,18 @@ impl<S: StateMachine> Node<S> {
             }
             News::Counted(counted) => self.on_counted(now, counted, out),
             News::Dropped(last) => self.log_no_snapshot(last, out),
-            News::Restored(applier, header, asked) => self.take_over(now, Some(applier), &header, Some(asked), out),
+            News::Restored(applier, header, asked) => {
+                self.take_over(now, Some(applier), &header, Some(asked), out)
+            }
             News::Taken(last) => {
                 out.observe(Observation::SnapshotTaken { last });
                 let purge_to = self.purge_to(last, self.trailing_bytes);
                 if let NodePhase::Running(running) = &mut self.phase {
-                    running.snapshots.publish(&header(&self.config.raft, &running.core, last.index));
+                    running.snapshots.publish(&header(
+                        &self.config.raft,
+                        &running.core,
+                        last.index,
+                    ));
                 }
                 self.step(now, core::Input::Snapshot(SnapshotInput::Kept { last, purge_to }), out);
                 if let NodePhase::Running(running) = &mut self.phase {
@@ -48,7 +55,8 @@ impl<S: StateMachine> Node<S> {
         }
     }
 
-    /// Offers the newest snapshot to followers whose guard has no room for an older one. That one would keep its file and the log.
+    /// Offers the newest snapshot to followers whose guard has no room for an older one. That one
+    /// would keep its file and the log.
     fn replace_ignored(&mut self, now: LocalTime, out: &mut Effects<Self>) {
         let Some(core) = self.core().filter(|_| self.trailing_bytes.is_some()) else { return };
         for (to, _) in Vec::from_iter(core.ignored_transfers()) {
@@ -56,22 +64,34 @@ impl<S: StateMachine> Node<S> {
         }
     }
 
-    /// The last entry that the log no longer needs, beside a snapshot up to `last`. At most so many bytes trail it.
+    /// The last entry that the log no longer needs, beside a snapshot up to `last`. At most so many
+    /// bytes trail it.
     pub(super) fn purge_to(&self, last: LogId, trailing_bytes: Option<u64>) -> LogIndex {
-        let Some(Running { core, snapshots, damaged_through, .. }) = self.running() else { return LogIndex(0) };
-        let surplus = trailing_bytes.map_or(LogIndex(0), |bytes| end_of_surplus(core, last.index, bytes));
+        let Some(Running { core, snapshots, damaged_through, .. }) = self.running() else {
+            return LogIndex(0);
+        };
+        let surplus =
+            trailing_bytes.map_or(LogIndex(0), |bytes| end_of_surplus(core, last.index, bytes));
         let surplus = surplus.max(last.index.min(*damaged_through));
-        let usual = LogIndex(last.index.0.saturating_sub(self.config.raft.snapshots.trailing_entries)).max(surplus);
+        let usual =
+            LogIndex(last.index.0.saturating_sub(self.config.raft.snapshots.trailing_entries))
+                .max(surplus);
         let usual = core.kept_for_replicas().map_or(usual, |kept| usual.min(kept));
-        let awaits_next = self.running().is_some_and(|running| running.purges_later(&self.store, last.index));
+        let awaits_next =
+            self.running().is_some_and(|running| running.purges_later(&self.store, last.index));
         if self.has_member_among(&self.lacking.snapshots) || awaits_next {
             LogIndex(0)
         } else if snapshots.room() == Room::Short || core.log().is_damaged() && !core.is_witness() {
             last.index // The snapshot covers entries that are damaged here.
         } else {
-            // A witness may have the only copy of the entries after the damage, and its snapshot helps nobody else.
-            let lost = successors(core.log().lost_behind(LogIndex(0)), |id| core.log().lost_behind(id.index));
-            lost.map(|id| id.index).take_while(|index| *index <= last.index).fold(usual, LogIndex::max)
+            // A witness may have the only copy of the entries after the damage, and its snapshot
+            // helps nobody else.
+            let lost = successors(core.log().lost_behind(LogIndex(0)), |id| {
+                core.log().lost_behind(id.index)
+            });
+            lost.map(|id| id.index)
+                .take_while(|index| *index <= last.index)
+                .fold(usual, LogIndex::max)
         }
     }
 
@@ -83,7 +103,8 @@ impl<S: StateMachine> Node<S> {
         running.snapshots.retry_rejected();
     }
 
-    /// Lets the core take a snapshot over, and then the applier. At a boot, the applier has the state already.
+    /// Lets the core take a snapshot over, and then the applier. At a boot, the applier has the
+    /// state already.
     pub(super) fn take_over(
         &mut self,
         now: LocalTime,
@@ -112,22 +133,36 @@ impl<S: StateMachine> Node<S> {
                 running.seat.replace(*applier);
                 true
             }
-            Some(applier) if core.commit_index() >= header.last.index && applier.applied() > running.seat.applied() => {
+            Some(applier)
+                if core.commit_index() >= header.last.index
+                    && applier.applied() > running.seat.applied() =>
+            {
                 running.seat.replace(*applier);
                 true
             }
             Some(_) => false,
             None => true,
         };
-        if let Some(applier) = running.seat.here().filter(|applier| is_news && applier.witness().is_none()) {
-            out.observe(Observation::Restored { index: applier.applied(), digest: applier.digest() });
+        if let Some(applier) =
+            running.seat.here().filter(|applier| is_news && applier.witness().is_none())
+        {
+            out.observe(Observation::Restored {
+                index: applier.applied(),
+                digest: applier.digest(),
+            });
         }
-        // The state may come from a database. Followers and `squall wal revive` need a snapshot of the purged entries.
-        let is_offered = running.core.log().head().index > LogIndex(0) && running.core.snapshot() == header.last;
+        // The state may come from a database. Followers and `squall wal revive` need a snapshot of
+        // the purged entries.
+        let is_offered =
+            running.core.log().head().index > LogIndex(0) && running.core.snapshot() == header.last;
         let is_uncovered = is_offered && running.snapshots.kept.len_of(header.last).is_none();
-        // A database with light snapshots covers them itself, once it has persisted a state that came from a file.
-        let is_uncovered =
-            if running.snapshots.is_light() { running.snapshots.kept.len_of(header.last).is_some() } else { is_uncovered };
+        // A database with light snapshots covers them itself, once it has persisted a state that
+        // came from a file.
+        let is_uncovered = if running.snapshots.is_light() {
+            running.snapshots.kept.len_of(header.last).is_some()
+        } else {
+            is_uncovered
+        };
         if running.core.log().is_damaged() || is_uncovered {
             running.snapshots.schedule.take_soon();
         }
@@ -160,7 +195,9 @@ impl<S: StateMachine> Node<S> {
             running.snapshots.backups.release();
         }
         // Before the next file is begun, because the disk may have no room for both.
-        if running.snapshots.has_surplus(self.config.raft.snapshots.retained) && running.may_remove_snapshots() {
+        if running.snapshots.has_surplus(self.config.raft.snapshots.retained)
+            && running.may_remove_snapshots()
+        {
             running.remove_old_snapshots(&self.config.raft);
         }
         running.snapshots.work(&self.config, &mut self.store, out);
@@ -182,7 +219,12 @@ impl<S: StateMachine> Node<S> {
     }
 
     /// Begins to write a snapshot, or relies on a light one.
-    pub(super) fn begin_snapshot(&mut self, now: LocalTime, begun: Begun<S>, out: &mut Effects<Self>) {
+    pub(super) fn begin_snapshot(
+        &mut self,
+        now: LocalTime,
+        begun: Begun<S>,
+        out: &mut Effects<Self>,
+    ) {
         let NodePhase::Running(running) = &mut self.phase else { return };
         let Begun { header, is_light, is_streamed, saving } = begun;
         let last = header.last;
@@ -190,7 +232,9 @@ impl<S: StateMachine> Node<S> {
             // A leader may have begun to send one meanwhile.
             if running.snapshots.may_take(last.index) {
                 match saving {
-                    Some(saving) if is_streamed => running.snapshots.stream(&self.config, saving, &header),
+                    Some(saving) if is_streamed => {
+                        running.snapshots.stream(&self.config, saving, &header)
+                    }
                     saving => _ = running.snapshots.take(&self.config, saving, &header),
                 }
                 if is_light {
@@ -218,12 +262,17 @@ impl<S: StateMachine> Running<S> {
         }
     }
 
-    /// Lets the core offer another snapshot to followers, if it offers an unreadable one and the log reaches another. A database
-    /// may have started without a snapshot of its state. A new one is due, but the state machine may refuse it again and again.
+    /// Lets the core offer another snapshot to followers, if it offers an unreadable one and the
+    /// log reaches another. A database may have started without a snapshot of its state. A new one
+    /// is due, but the state machine may refuse it again and again.
     pub(super) fn offer_another(&mut self, unreadable: LogId) {
         let Self { core, snapshots, seat, .. } = self;
-        let helps = |last: &LogId| *last != unreadable && last.index <= seat.applied() && core.log().holds(*last);
-        if let Some(other) = snapshots.undamaged().find(helps).filter(|_| core.snapshot() == unreadable) {
+        let helps = |last: &LogId| {
+            *last != unreadable && last.index <= seat.applied() && core.log().holds(*last)
+        };
+        if let Some(other) =
+            snapshots.undamaged().find(helps).filter(|_| core.snapshot() == unreadable)
+        {
             core.offer_snapshot(other);
         }
     }
@@ -233,23 +282,32 @@ impl<S: StateMachine> Running<S> {
         !self.core.lacks_state() && !self.snapshots.is_restoring()
     }
 
-    /// The last entry that is both durable here and committed. After it, the log may contradict a leader's snapshot.
+    /// The last entry that is both durable here and committed. After it, the log may contradict a
+    /// leader's snapshot.
     pub(super) fn settled(&self) -> LogIndex {
         self.core.durable_log().index.min(self.core.commit_index())
     }
 
-    /// Removes the snapshots that newer ones replace. One that a follower or a backup reads stays. So does the one that the
-    /// core offers: it may have ignored a leader's newer one during a campaign.
+    /// Removes the snapshots that newer ones replace. One that a follower or a backup reads stays.
+    /// So does the one that the core offers: it may have ignored a leader's newer one during a
+    /// campaign.
     fn remove_old_snapshots(&mut self, config: &Config) {
         let settled = self.settled();
         let Self { core, snapshots, .. } = self;
         let retained = usize::try_from(config.snapshots.retained).unwrap_or(usize::MAX);
-        snapshots.retain(retained, settled, |last| core.is_sending(last) || last == core.snapshot());
+        snapshots
+            .retain(retained, settled, |last| core.is_sending(last) || last == core.snapshot());
     }
 }
 
 /// The last entry that must go, so that the entries between it and `last` fit into so many bytes.
 fn end_of_surplus(core: &Core, last: LogIndex, mut room: u64) -> LogIndex {
-    let is_too_much = |index: &LogIndex| room.checked_sub(core.log().payload_bytes(*index)).map(|left| room = left).is_none();
-    (core.log().head().index.next().0..=last.0).rev().map(LogIndex).find(is_too_much).unwrap_or_default()
+    let is_too_much = |index: &LogIndex| {
+        room.checked_sub(core.log().payload_bytes(*index)).map(|left| room = left).is_none()
+    };
+    (core.log().head().index.next().0..=last.0)
+        .rev()
+        .map(LogIndex)
+        .find(is_too_much)
+        .unwrap_or_default()
 }

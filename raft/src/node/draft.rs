@@ -62,13 +62,21 @@ impl<S: StateMachine> Draft<S> {
         if !self.has_file {
             return super::stream::pause();
         }
-        if is_last || must_sync { DiskOp::WriteSync { file, offset, bytes } } else { DiskOp::Write { file, offset, bytes } }
+        if is_last || must_sync {
+            DiskOp::WriteSync { file, offset, bytes }
+        } else {
+            DiskOp::Write { file, offset, bytes }
+        }
     }
 }
 
-/// The next bytes of a snapshot, and whether they are the last ones. Those may be none. `begun` has the bytes that are not written
-/// yet.
-pub(super) fn piece_of_state<S: StateMachine>(saving: &mut Saving<S>, begun: &mut Bytes, len: usize) -> (Bytes, bool) {
+/// The next bytes of a snapshot, and whether they are the last ones. Those may be none. `begun` has
+/// the bytes that are not written yet.
+pub(super) fn piece_of_state<S: StateMachine>(
+    saving: &mut Saving<S>,
+    begun: &mut Bytes,
+    len: usize,
+) -> (Bytes, bool) {
     // A part may be as long as thousands of pieces. It is copied once.
     if begun.len() < len {
         let mut bytes = Vec::with_capacity(len + 2 * PART_BYTES);

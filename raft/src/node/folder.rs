@@ -32,19 +32,35 @@ impl<S: StateMachine> Node<S> {
         let mut needed = Vec::from(IDENTITY_NAMES.map(|name| Needed::new(name.into(), 0)));
 
         let starts_from_snapshot = !running.snapshots.is_light() && !running.core.lacks_state();
-        if let Some((last, bytes)) = running.snapshots.kept.newest().filter(|_| starts_from_snapshot) {
-            needed.push(Needed { file: file_name(last), bytes, is_given_up: !running.snapshots.can_send(last) });
+        if let Some((last, bytes)) =
+            running.snapshots.kept.newest().filter(|_| starts_from_snapshot)
+        {
+            needed.push(Needed {
+                file: file_name(last),
+                bytes,
+                is_given_up: !running.snapshots.can_send(last),
+            });
         }
 
-        needed.extend(self.store.durable_files().into_iter().map(|(file, bytes)| Needed::new(file, bytes)));
+        needed.extend(
+            self.store.durable_files().into_iter().map(|(file, bytes)| Needed::new(file, bytes)),
+        );
         needed
     }
 
-    /// Begins to replace one of these files from memory. The attempt may fail, as each snapshot may.
-    pub(crate) fn replace_file(&mut self, now: LocalTime, file: &FileName, out: &mut Effects<Self>) {
+    /// Begins to replace one of these files from memory. The attempt may fail, as each snapshot
+    /// may.
+    pub(crate) fn replace_file(
+        &mut self,
+        now: LocalTime,
+        file: &FileName,
+        out: &mut Effects<Self>,
+    ) {
         let NodePhase::Running(running) = &mut self.phase else { return };
         match Owner::of(file) {
-            Owner::Identity => self.identity.iter_mut().for_each(|identity| identity.write_again(file)),
+            Owner::Identity => {
+                self.identity.iter_mut().for_each(|identity| identity.write_again(file))
+            }
             Owner::Snapshot(last) => {
                 running.snapshots.kept.note_damaged(last);
                 running.offer_another(last);

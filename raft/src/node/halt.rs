@@ -37,17 +37,25 @@ impl HaltReason {
         match self {
             Self::Log(text) => text,
             Self::FileGone => "a file of its log or its identity was removed or replaced",
-            Self::SnapshotUnreadable => "the head of the log was purged, and its snapshot cannot be read now",
-            Self::SnapshotMissing => "the head of the log was purged, and no whole snapshot covers it",
+            Self::SnapshotUnreadable => {
+                "the head of the log was purged, and its snapshot cannot be read now"
+            }
+            Self::SnapshotMissing => {
+                "the head of the log was purged, and no whole snapshot covers it"
+            }
             Self::DatabaseLost => {
-                "the head of the log was purged, and the state machine's own files are lost, damaged or older, or lack room"
+                "the head of the log was purged, and the state machine's own files are lost, \
+                 damaged or older, or lack room"
             }
             Self::SnapshotStore => "the snapshot store cannot be used",
             Self::Machine => "the state machine cannot go on",
             Self::Panic => "a panic within the node",
             Self::FolderRefused(objection) => objection.reason(),
             Self::FolderInUseTwice => "its folder is in use twice",
-            Self::WitnessNeedsState => "a witness joins with a state machine, and needs an empty folder and its new incarnation",
+            Self::WitnessNeedsState => {
+                "a witness joins with a state machine, and needs an empty folder and its new \
+                 incarnation"
+            }
             Self::DiskQueueFull => "more disk operations wait than the store ever starts",
             Self::Ended => "the server has ended",
         }
@@ -56,7 +64,12 @@ impl HaltReason {
 
 impl<S: StateMachine> Node<S> {
     #[cold]
-    pub(super) fn halt(&mut self, reason: HaltReason, error: Option<Box<StoreError>>, out: &mut Effects<Self>) {
+    pub(super) fn halt(
+        &mut self,
+        reason: HaltReason,
+        error: Option<Box<StoreError>>,
+        out: &mut Effects<Self>,
+    ) {
         self.phase = NodePhase::Halted(error);
         // Effects after the first halt are not carried out, so the first reason counts.
         self.halt_reason.get_or_insert(reason);

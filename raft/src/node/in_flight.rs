@@ -42,7 +42,10 @@ impl<S: StateMachine> Node<S> {
     #[must_use]
     pub fn snapshots_under_way(&self) -> Vec<UnderWay> {
         match &self.phase {
-            NodePhase::Recovering | NodePhase::Opening(_) | NodePhase::Refused | NodePhase::Halted(_) => Vec::new(),
+            NodePhase::Recovering
+            | NodePhase::Opening(_)
+            | NodePhase::Refused
+            | NodePhase::Halted(_) => Vec::new(),
             NodePhase::Restoring(booting) => vec![booting.in_flight()],
             NodePhase::Running(running) => {
                 let snapshots = &running.snapshots;

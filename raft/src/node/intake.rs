@@ -17,15 +17,30 @@ use crate::process::{Effect, RequestId};
 use crate::types::LocalTime;
 
 impl<S: StateMachine> Node<S> {
-    pub(super) fn on_request(&mut self, now: LocalTime, id: RequestId, request: Request, out: &mut Effects<Self>) {
+    pub(super) fn on_request(
+        &mut self,
+        now: LocalTime,
+        id: RequestId,
+        request: Request,
+        out: &mut Effects<Self>,
+    ) {
         if let Some(proposal) = self.begin(now, id, request, out) {
             self.propose(now, proposal.into(), out);
         }
     }
 
-    /// Handles requests that arrived together. All commands are proposed as one batch, after the other requests.
-    pub(super) fn on_requests(&mut self, now: LocalTime, requests: Vec<(RequestId, Request)>, out: &mut Effects<Self>) {
-        let proposals = requests.into_iter().filter_map(|(id, request)| self.begin(now, id, request, out)).collect();
+    /// Handles requests that arrived together. All commands are proposed as one batch, after the
+    /// other requests.
+    pub(super) fn on_requests(
+        &mut self,
+        now: LocalTime,
+        requests: Vec<(RequestId, Request)>,
+        out: &mut Effects<Self>,
+    ) {
+        let proposals = requests
+            .into_iter()
+            .filter_map(|(id, request)| self.begin(now, id, request, out))
+            .collect();
         self.propose(now, Proposals::Many(proposals), out);
     }
 
@@ -38,7 +53,13 @@ impl<S: StateMachine> Node<S> {
     }
 
     /// Handles a client's request, or returns the proposal that it needs.
-    fn begin(&mut self, now: LocalTime, id: RequestId, request: Request, out: &mut Effects<Self>) -> Option<Proposal> {
+    fn begin(
+        &mut self,
+        now: LocalTime,
+        id: RequestId,
+        request: Request,
+        out: &mut Effects<Self>,
+    ) -> Option<Proposal> {
         // A member of an older release may elect another leader during a lease.
         let has_leases = !self.has_member_among(&self.lacking.changes);
         let NodePhase::Running(running) = &mut self.phase else {
@@ -69,23 +90,39 @@ impl<S: StateMachine> Node<S> {
             }
             Request::FollowerQuery { query } => {
                 // An older leader does not know the question.
-                let asks = running.core.leader().is_none_or(|leader| !self.lacking.details.contains(&leader));
+                let asks = running
+                    .core
+                    .leader()
+                    .is_none_or(|leader| !self.lacking.details.contains(&leader));
                 running.waiting.add_query(id, query);
-                let input = if asks { core::Input::FollowerRead { ticket: id } } else { core::Input::Read { ticket: id } };
+                let input = if asks {
+                    core::Input::FollowerRead { ticket: id }
+                } else {
+                    core::Input::Read { ticket: id }
+                };
                 self.step(now, input, out);
                 return None;
             }
             Request::Members => {
                 let (since, members) = running.core.present_members();
-                out.push(Effect::Reply { to: id, reply: Reply::Members { since, members: members.clone() } });
+                out.push(Effect::Reply {
+                    to: id,
+                    reply: Reply::Members { since, members: members.clone() },
+                });
                 return None;
             }
             Request::Status => {
-                out.push(Effect::Reply { to: id, reply: Reply::Status(Box::new(self.status(now))) });
+                out.push(Effect::Reply {
+                    to: id,
+                    reply: Reply::Status(Box::new(self.status(now))),
+                });
                 return None;
             }
             Request::WaitApplied { .. } => {
-                out.push(Effect::Reply { to: id, reply: Reply::Answered { applied: self.applied(), output: Bytes::new() } });
+                out.push(Effect::Reply {
+                    to: id,
+                    reply: Reply::Answered { applied: self.applied(), output: Bytes::new() },
+                });
                 return None;
             }
             Request::ReadSnapshot { .. } => {
@@ -119,7 +156,8 @@ impl<S: StateMachine> Node<S> {
                 Command::Session { session, sequence, first_outstanding, command }
             }
         };
-        let may_forward = self.config.raft.forward_proposals && running.may_forward(now, id, &command, out);
+        let may_forward =
+            self.config.raft.forward_proposals && running.may_forward(now, id, &command, out);
         Some(Proposal { ticket: id, command: command.encode(), may_forward })
     }
 }
@@ -127,9 +165,16 @@ impl<S: StateMachine> Node<S> {
 impl<S: StateMachine> Running<S> {
     /// True if a command may be forwarded to the known leader. The waiting client is then noted.
     ///
-    /// This holds only for commands of a session. Their session and sequence number identify them in the log, and they
-    /// take effect once, however often they are repeated. Neither is true of a registration.
-    fn may_forward(&mut self, now: LocalTime, ticket: RequestId, command: &Command, out: &mut Effects<Node<S>>) -> bool {
+    /// This holds only for commands of a session. Their session and sequence number identify them
+    /// in the log, and they take effect once, however often they are repeated. Neither is true of a
+    /// registration.
+    fn may_forward(
+        &mut self,
+        now: LocalTime,
+        ticket: RequestId,
+        command: &Command,
+        out: &mut Effects<Node<S>>,
+    ) -> bool {
         let Command::Session { session, sequence, .. } = *command else {
             return false;
         };

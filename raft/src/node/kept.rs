@@ -78,10 +78,12 @@ impl Kept {
     /// Notes that a follower could not read a snapshot.
     pub fn note_rejected(&mut self, last: LogId) {
         self.damaged.insert(last);
-        self.rejected = (last, if self.rejected.0 == last { self.rejected.1.saturating_add(1) } else { 1 });
+        self.rejected =
+            (last, if self.rejected.0 == last { self.rejected.1.saturating_add(1) } else { 1 });
     }
 
-    /// Lets the last rejected snapshot be sent again. A read may have gone wrong although the file is intact.
+    /// Lets the last rejected snapshot be sent again. A read may have gone wrong although the file
+    /// is intact.
     pub fn retry_rejected(&mut self) {
         let (last, times) = self.rejected;
         if times <= RETRIES_MAX {
@@ -96,8 +98,16 @@ impl Kept {
         damaged
     }
 
-    /// Takes out those of the `oldest` snapshots that are useless, by their last entries and lengths.
-    pub fn take_useless(&mut self, oldest: usize, is_useless: impl Fn(LogId, u64) -> bool) -> Vec<LogId> {
-        self.files.extract_if(..oldest, |(last, bytes)| is_useless(*last, *bytes)).map(|(last, _)| last).collect()
+    /// Takes out those of the `oldest` snapshots that are useless, by their last entries and
+    /// lengths.
+    pub fn take_useless(
+        &mut self,
+        oldest: usize,
+        is_useless: impl Fn(LogId, u64) -> bool,
+    ) -> Vec<LogId> {
+        self.files
+            .extract_if(..oldest, |(last, bytes)| is_useless(*last, *bytes))
+            .map(|(last, _)| last)
+            .collect()
     }
 }

@@ -6,11 +6,13 @@
 //!                                  +-> a file or a stream, only if an operator has asked, or a follower needs one
 //! ```
 //!
-//! A light snapshot has no file, so nobody can take it for a whole one. The core offers followers the newest file that the log still
-//! reaches. If there is none, it offers the persisted state, and the first read of that orders a file. A node whose database is older
-//! than the head of its log starts like one whose snapshot is damaged.
+//! A light snapshot has no file, so nobody can take it for a whole one. The core offers followers
+//! the newest file that the log still reaches. If there is none, it offers the persisted state, and
+//! the first read of that orders a file. A node whose database is older than the head of its log
+//! starts like one whose snapshot is damaged.
 //!
-//! Not here: the note that the database keeps ([`super::persisted`]), the files ([`super::snapshots`]).
+//! Not here: the note that the database keeps ([`super::persisted`]), the files
+//! ([`super::snapshots`]).
 
 use super::sending::Wanted;
 use super::{EffectSink, Node, NodePhase, Running};
@@ -23,12 +25,18 @@ use crate::scale::Scale;
 use crate::store::snapshot::SnapshotHeader;
 use crate::types::{LocalTime, LogId, LogIndex, NodeId};
 
-/// The entries that trail a light snapshot have at most the bytes of so many periods between two snapshots. A start reads them all.
+/// The entries that trail a light snapshot have at most the bytes of so many periods between two
+/// snapshots. A start reads them all.
 const TRAILING_PERIODS: u64 = 4;
 
 impl<S: StateMachine> Node<S> {
     /// Purges the log after the state that the database has just persisted.
-    pub(super) fn rely_on_database(&mut self, now: LocalTime, header: &SnapshotHeader, out: &mut Effects<Self>) {
+    pub(super) fn rely_on_database(
+        &mut self,
+        now: LocalTime,
+        header: &SnapshotHeader,
+        out: &mut Effects<Self>,
+    ) {
         let last = header.last;
         // A period of 0 bytes sets no limit.
         let trailing_bytes = self.config.raft.snapshots.bytes.saturating_mul(TRAILING_PERIODS);
@@ -38,18 +46,31 @@ impl<S: StateMachine> Node<S> {
         let Running { core, outbox, waiting, snapshots, .. } = &mut **running;
         snapshots.publish(header);
 
-        // A follower that waits for a state without a file will get a later one, so it must not hold back the purge.
+        // A follower that waits for a state without a file will get a later one, so it must not
+        // hold back the purge.
         let streams = snapshots.has_streams;
-        let waits_in_vain = |to, sent| !streams && sent < last && !snapshots.can_send(sent) && !core.membership().is_witness(to);
-        let followers = Vec::from_iter(core.shipments().filter(|(to, sent, _)| waits_in_vain(*to, *sent)));
+        let waits_in_vain = |to, sent| {
+            !streams
+                && sent < last
+                && !snapshots.can_send(sent)
+                && !core.membership().is_witness(to)
+        };
+        let followers =
+            Vec::from_iter(core.shipments().filter(|(to, sent, _)| waits_in_vain(*to, *sent)));
         let mut sink = EffectSink { store: &mut self.store, outbox, waiting, snapshots, out };
         for (to, ..) in followers {
             core.offer_snapshot(core.snapshot().max(last));
-            core.handle(now, core::Input::Snapshot(SnapshotInput::Read { to, part: None }), &mut sink);
+            core.handle(
+                now,
+                core::Input::Snapshot(SnapshotInput::Read { to, part: None }),
+                &mut sink,
+            );
         }
 
         core.handle(now, core::Input::Snapshot(SnapshotInput::Kept { last, purge_to }), &mut sink);
-        snapshots.remove_stale(|file| core.log().holds(file) && !streams || file.index > last.index || core.is_sending(file));
+        snapshots.remove_stale(|file| {
+            core.log().holds(file) && !streams || file.index > last.index || core.is_sending(file)
+        });
         if !snapshots.can_send(core.snapshot()) {
             let offered = core.snapshot();
             running.offer_another(offered);
@@ -59,13 +80,22 @@ impl<S: StateMachine> Node<S> {
     pub(super) fn take_received_over(&mut self, now: LocalTime, out: &mut Effects<Self>) {
         let NodePhase::Running(running) = &mut self.phase else { return };
         let follows = matches!(running.core.role(), Role::Follower(_));
-        if let Some(news) = running.seat.here().and_then(|old| running.snapshots.persist_received(&self.config, old, follows)) {
+        if let Some(news) = running
+            .seat
+            .here()
+            .and_then(|old| running.snapshots.persist_received(&self.config, old, follows))
+        {
             self.on_news(now, news, out);
         }
     }
 
     /// Offers a stream to followers and operators, or tells them that there is none.
-    pub(super) fn on_counted(&mut self, now: LocalTime, counted: Result<LogId, ()>, out: &mut Effects<Self>) {
+    pub(super) fn on_counted(
+        &mut self,
+        now: LocalTime,
+        counted: Result<LogId, ()>,
+        out: &mut Effects<Self>,
+    ) {
         let NodePhase::Running(running) = &mut self.phase else { return };
         let Ok(last) = counted else {
             running.snapshots.streams.rest(now);
@@ -75,22 +105,30 @@ impl<S: StateMachine> Node<S> {
         running.snapshots.answer(last.index, out);
     }
 
-    /// Answers the reads of snapshots that have no file. The core then begins anew with each answer of the follower, until there is
-    /// one.
+    /// Answers the reads of snapshots that have no file. The core then begins anew with each answer
+    /// of the follower, until there is one.
     pub(super) fn order_files(&mut self, now: LocalTime, out: &mut Effects<Self>) {
         let NodePhase::Running(running) = &mut self.phase else { return };
         let Running { core, outbox, waiting, snapshots, .. } = &mut **running;
         snapshots.help_log(now, &mut self.store);
         let scale = Scale::of(&self.config.raft.timing);
-        snapshots.streams.remove_idle(now, scale, |last| core.is_sending(last), |last| snapshots.backups.holds(last));
-        // A follower without room ignores the first part. The log must not grow for it, and a later state may be smaller.
+        snapshots.streams.remove_idle(
+            now,
+            scale,
+            |last| core.is_sending(last),
+            |last| snapshots.backups.holds(last),
+        );
+        // A follower without room ignores the first part. The log must not grow for it, and a later
+        // state may be smaller.
         for (to, sent) in Vec::from_iter(core.ignored_transfers()) {
             if sent.index < snapshots.schedule.latest() && snapshots.streams.withdraw(sent, now) {
                 core.offer_snapshot(core.log().id_at(snapshots.schedule.latest()).unwrap_or(sent));
                 snapshots.sending.want(Wanted { to, last: sent, offset: 0 });
             }
         }
-        while let Some(to) = snapshots.take_wanted_in_vain(|node| !core.membership().is_witness(node)) {
+        while let Some(to) =
+            snapshots.take_wanted_in_vain(|node| !core.membership().is_witness(node))
+        {
             // A follower that has died during a transfer would cost a file after each purge.
             if !snapshots.can_send(core.snapshot())
                 && !snapshots.streams.rests(now)
@@ -99,7 +137,11 @@ impl<S: StateMachine> Node<S> {
                 snapshots.want_file(LogIndex(1));
             }
             let mut sink = EffectSink { store: &mut self.store, outbox, waiting, snapshots, out };
-            core.handle(now, core::Input::Snapshot(SnapshotInput::Read { to, part: None }), &mut sink);
+            core.handle(
+                now,
+                core::Input::Snapshot(SnapshotInput::Read { to, part: None }),
+                &mut sink,
+            );
         }
     }
 }
@@ -108,7 +150,10 @@ impl<S: StateMachine> Node<S> {
 #[cfg(feature = "driver")]
 impl<S: StateMachine + Send + 'static> Node<S> {
     /// The step that should be taken before an operation.
-    pub(crate) fn stream_step(&mut self, op: crate::process::OpId) -> Option<impl FnOnce() + use<S>> {
+    pub(crate) fn stream_step(
+        &mut self,
+        op: crate::process::OpId,
+    ) -> Option<impl FnOnce() + use<S>> {
         let NodePhase::Running(running) = &mut self.phase else { return None };
         let step = running.snapshots.step_of(op)?.clone();
         let take = running.snapshots.streams.lend(step)?;

@@ -1,7 +1,7 @@
 //! A leader writes the time into its log, so that unused sessions expire at every member alike.
 //!
-//! A member of the first release ignores these entries, and would apply commands that the others refuse. So the first entry waits
-//! until every member is known to understand it.
+//! A member of the first release ignores these entries, and would apply commands that the others
+//! refuse. So the first entry waits until every member is known to understand it.
 //! Not here: the effect of such an entry ([`crate::applier`]).
 
 use std::collections::BTreeSet;
@@ -30,19 +30,22 @@ pub(super) struct Written {
 }
 
 impl<S: StateMachine> Node<S> {
-    /// Promises that [`Self::meet_details`] is called for each member that is heard. A member that was not met yet may then run
-    /// any release, so sessions do not begin to expire without it. Without this call such a member counts as up to date.
+    /// Promises that [`Self::meet_details`] is called for each member that is heard. A member that
+    /// was not met yet may then run any release, so sessions do not begin to expire without it.
+    /// Without this call such a member counts as up to date.
     pub fn expect_meetings(&mut self) {
         self.lacking.met.get_or_insert_with(BTreeSet::new);
     }
 
-    /// Returns whether all members would close the same sessions. Releases that know details of members also know the log's time.
+    /// Returns whether all members would close the same sessions. Releases that know details of
+    /// members also know the log's time.
     fn all_know_time(&self, core: &Core) -> bool {
         if self.has_member_among(&self.lacking.details) {
             return false;
         }
         let Some(met) = &self.lacking.met else { return true };
-        // If the time has begun, an earlier leader has met them all. A member that is down must not stop it again.
+        // If the time has begun, an earlier leader has met them all. A member that is down must not
+        // stop it again.
         let has_begun = self.applier().is_some_and(|applier| applier.log_time_ns() > 0);
         let is_known = |node: &NodeId| *node == self.config.raft.me.node || met.contains(node);
         has_begun || core.membership().members().iter().all(is_known)
@@ -66,7 +69,13 @@ impl<S: StateMachine> Node<S> {
         let is_due = passed_ns >= expiry_ns / PARTS && written.index <= running.seat.applied();
         if is_due && self.core().is_some_and(|core| self.all_know_time(core)) {
             let command = Command::<&[u8]>::Time { passed_ns, expiry_ns }.encode();
-            self.step(now, core::Input::Propose(Proposal { ticket: NOBODY, command, may_forward: false }.into()), out);
+            self.step(
+                now,
+                core::Input::Propose(
+                    Proposal { ticket: NOBODY, command, may_forward: false }.into(),
+                ),
+                out,
+            );
             if let NodePhase::Running(running) = &mut self.phase {
                 running.written = Written { term, at: now, index: running.core.log().last().index };
             }

@@ -77,7 +77,9 @@ use crate::limit::Bound;
 pub use crate::log_view::{LogView, View};
 use crate::message::Message;
 use crate::observation::Observation;
-use crate::process::{Boot, DiskError, DiskOp, DiskReply, Effect, Effects, Input, OpId, Process, RequestId};
+use crate::process::{
+    Boot, DiskError, DiskOp, DiskReply, Effect, Effects, Input, OpId, Process, RequestId,
+};
 use crate::store::wal::Wal;
 use crate::store::{self, Options, StoreEvent};
 #[doc(inline)]
@@ -105,14 +107,18 @@ pub struct Node<S: StateMachine> {
     pace: Pace,
     /// See [`Self::snapshot_in_proportion`].
     is_proportional: bool,
-    /// The most bytes of the entries that trail a snapshot's file. A driver sets it if it guards the volume.
+    /// The most bytes of the entries that trail a snapshot's file. A driver sets it if it guards
+    /// the volume.
     pub(crate) trailing_bytes: Option<u64>,
     /// True if equal states may have different digests, so that the driver compares the states.
     pub(crate) ignores_digests: bool,
     lacking: Lacking,
     /// Set as soon as this start is noted on the disk.
     identity: Option<Box<Identity>>,
-    #[cfg_attr(not(feature = "driver"), expect(dead_code, reason = "only a driver describes a halt"))]
+    #[cfg_attr(
+        not(feature = "driver"),
+        expect(dead_code, reason = "only a driver describes a halt")
+    )]
     pub(crate) failed_writes: FailedWrites,
     pub(crate) halt_reason: Option<HaltReason>,
 }
@@ -185,8 +191,8 @@ impl<S: StateMachine> Process for Node<S> {
         }
     }
 
-    /// Always inlined, like the core's dispatch and its step. The caller knows the kind of input, so no message is
-    /// wrapped in one enum after the other only to be unwrapped again.
+    /// Always inlined, like the core's dispatch and its step. The caller knows the kind of input,
+    /// so no message is wrapped in one enum after the other only to be unwrapped again.
     #[inline(always)]
     fn handle(&mut self, now: LocalTime, input: Input<Self>, out: &mut Effects<Self>) {
         match input {
@@ -245,7 +251,8 @@ impl<S: StateMachine> Node<S> {
         self.running().map(|running| &running.core)
     }
 
-    /// Sessions and state machine, once the disk was read. `None` while a [job](Self::take_job) has them.
+    /// Sessions and state machine, once the disk was read. `None` while a [job](Self::take_job) has
+    /// them.
     #[must_use]
     pub fn applier(&self) -> Option<&Applier<S>> {
         self.running()?.seat.here()
@@ -260,7 +267,9 @@ impl<S: StateMachine> Node<S> {
     /// The number of times that each limit has bound since the start of this boot.
     #[must_use]
     pub fn bound(&self) -> Bound {
-        self.running().map(|running| running.core.bound().and(running.seat.bound()).and(&running.bound)).unwrap_or_default()
+        self.running()
+            .map(|running| running.core.bound().and(running.seat.bound()).and(&running.bound))
+            .unwrap_or_default()
     }
 
     /// The error of the store that halted the node, if there was one.
@@ -276,44 +285,47 @@ impl<S: StateMachine> Node<S> {
         }
     }
 
-    /// Stops answering queries automatically. From now on, [`Self::take_answerable`] returns the queries that may be
-    /// answered, and [`Self::answer`] answers one.
+    /// Stops answering queries automatically. From now on, [`Self::take_answerable`] returns the
+    /// queries that may be answered, and [`Self::answer`] answers one.
     ///
-    /// One step may confirm thousands of queries. With long answers or slow clients, answering all of them at once
-    /// would take more time and memory than a leader has.
+    /// One step may confirm thousands of queries. With long answers or slow clients, answering all
+    /// of them at once would take more time and memory than a leader has.
     pub fn answer_when_asked(&mut self) {
         self.answerable.get_or_insert_default();
     }
 
-    /// Lets a scheduled snapshot wait until the entries since the last one have half of its bytes. A large state then costs each
-    /// command no more than a small one does. Call it before the first input.
+    /// Lets a scheduled snapshot wait until the entries since the last one have half of its bytes.
+    /// A large state then costs each command no more than a small one does. Call it before the
+    /// first input.
     pub const fn snapshot_in_proportion(&mut self) {
         self.is_proportional = true;
     }
 
-    /// The queries that became answerable since the last call. They stay answerable as long as the node runs, even if
-    /// it loses its leadership.
+    /// The queries that became answerable since the last call. They stay answerable as long as the
+    /// node runs, even if it loses its leadership.
     pub fn take_answerable(&mut self) -> impl Iterator<Item = (RequestId, Bytes)> {
         self.answerable.iter_mut().flat_map(|answerable| answerable.drain(..))
     }
 
-    /// Answers a query that [may be answered](Self::take_answerable). The answer comes from the present state, which
-    /// includes everything that the client could know of when it asked. While a [job](Self::take_job) has the state machine, the
-    /// answer is [`Refused::Busy`].
+    /// Answers a query that [may be answered](Self::take_answerable). The answer comes from the
+    /// present state, which includes everything that the client could know of when it asked. While
+    /// a [job](Self::take_job) has the state machine, the answer is [`Refused::Busy`].
     #[must_use]
     pub fn answer(&self, query: &[u8]) -> Reply {
         self.running().map_or(Reply::Refused(Refused::NotReady), |running| running.answer(query))
     }
 
-    /// Notes that a heartbeat leaves before earlier appends or parts of a snapshot. A driver with a queue for such messages calls
-    /// this. Otherwise the answer would show them as lost, and they would be sent again and again on a slow link.
+    /// Notes that a heartbeat leaves before earlier appends or parts of a snapshot. A driver with a
+    /// queue for such messages calls this. Otherwise the answer would show them as lost, and they
+    /// would be sent again and again on a slow link.
     pub fn heartbeat_overtakes(&mut self, to: NodeId, round: u64) {
         if let NodePhase::Running(running) = &mut self.phase {
             running.core.heartbeat_overtakes(to, round);
         }
     }
 
-    /// Returns whether a disk operation reads or writes a snapshot or an identity file, and need not wait for those of the log.
+    /// Returns whether a disk operation reads or writes a snapshot or an identity file, and need
+    /// not wait for those of the log.
     #[must_use]
     pub fn is_of_snapshot(&self, op: OpId) -> bool {
         match &self.phase {
@@ -323,7 +335,10 @@ impl<S: StateMachine> Node<S> {
                     || running.rereads_with(op)
                     || self.identity.as_ref().is_some_and(|identity| identity.is_writing(op))
             }
-            NodePhase::Recovering | NodePhase::Opening(_) | NodePhase::Refused | NodePhase::Halted(_) => false,
+            NodePhase::Recovering
+            | NodePhase::Opening(_)
+            | NodePhase::Refused
+            | NodePhase::Halted(_) => false,
         }
     }
 
@@ -346,22 +361,33 @@ impl<S: StateMachine> Node<S> {
     }
 
     #[cold]
-    fn on_store_event(&mut self, now: LocalTime, event: Option<StoreEvent>, out: &mut Effects<Self>) {
+    fn on_store_event(
+        &mut self,
+        now: LocalTime,
+        event: Option<StoreEvent>,
+        out: &mut Effects<Self>,
+    ) {
         match event {
             // A piece of a snapshot may have waited for this operation.
-            None if self.running().is_some_and(|running| running.snapshots.has_work()) => self.follow_up(now, out),
+            None if self.running().is_some_and(|running| running.snapshots.has_work()) => {
+                self.follow_up(now, out)
+            }
             None => {}
             Some(StoreEvent::Recovered(recovered)) => {
-                self.phase = NodePhase::Opening(Box::new(Opening::begin(recovered, &mut self.store, out)));
+                self.phase =
+                    NodePhase::Opening(Box::new(Opening::begin(recovered, &mut self.store, out)));
             }
             Some(StoreEvent::Durable(id)) => self.on_durable(now, id, out),
-            Some(StoreEvent::Fetched(entries)) => self.step(now, core::Input::Fetched(entries), out),
+            Some(StoreEvent::Fetched(entries)) => {
+                self.step(now, core::Input::Fetched(entries), out)
+            }
             Some(StoreEvent::Failed(error)) => {
                 if let Some(core) = self.core() {
                     let entries = core.durable_log().index < core.log().last().index;
                     self.failed_writes = FailedWrites { vote: !core.term_is_durable(), entries };
                 }
-                // From here on it is unknown which writes are durable, so the node promises and acknowledges nothing.
+                // From here on it is unknown which writes are durable, so the node promises and
+                // acknowledges nothing.
                 self.step(now, core::Input::DiskFailed, out);
                 if let NodePhase::Running(running) = &mut self.phase {
                     running.give_up_what_was_passed_on(out);
@@ -398,7 +424,9 @@ impl<S: StateMachine> Node<S> {
                 true
             }
             NodePhase::Running(running) => {
-                let Some(news) = running.snapshots.disk_done(&self.config, op, result) else { return false };
+                let Some(news) = running.snapshots.disk_done(&self.config, op, result) else {
+                    return false;
+                };
                 // A disk whose writes hang may still serve reads from the page cache.
                 if matches!(result, Ok(DiskReply::Done)) {
                     running.core.disk_worked(now);
@@ -409,7 +437,10 @@ impl<S: StateMachine> Node<S> {
                 self.follow_up(now, out);
                 true
             }
-            NodePhase::Recovering | NodePhase::Opening(_) | NodePhase::Refused | NodePhase::Halted(_) => false,
+            NodePhase::Recovering
+            | NodePhase::Opening(_)
+            | NodePhase::Refused
+            | NodePhase::Halted(_) => false,
         }
     }
 
@@ -420,7 +451,11 @@ impl<S: StateMachine> Node<S> {
             return;
         };
         let Running { core, outbox, waiting, snapshots, .. } = &mut **running;
-        core.handle(now, input, &mut EffectSink { store: &mut self.store, outbox, waiting, snapshots, out });
+        core.handle(
+            now,
+            input,
+            &mut EffectSink { store: &mut self.store, outbox, waiting, snapshots, out },
+        );
         self.follow_up(now, out);
     }
 
@@ -430,7 +465,11 @@ impl<S: StateMachine> Node<S> {
         let NodePhase::Running(running) = &mut self.phase else {
             return;
         };
-        mutant!(self.config.raft, ExpiryByLocalClock | ExpiryKeepsSession, running.seat.plant(self.config.raft.bug, now));
+        mutant!(
+            self.config.raft,
+            ExpiryByLocalClock | ExpiryKeepsSession,
+            running.seat.plant(self.config.raft.bug, now)
+        );
         running.plan_for_room(&self.store);
         if running.applies_at_once(&self.config.raft, self.pace) {
             running.apply_committed(&mut self.store, out);
@@ -440,7 +479,11 @@ impl<S: StateMachine> Node<S> {
         if !running.waiting.is_idle() {
             running.answer_queries(self.answerable.as_mut(), out);
             running.give_up_what_a_leadership_left(out);
-            running.give_up_what_may_be_lost(now, self.config.raft.timing.election_timeout_max_ns, out);
+            running.give_up_what_may_be_lost(
+                now,
+                self.config.raft.timing.election_timeout_max_ns,
+                out,
+            );
         }
         if running.is_other_kind() {
             self.change_kind(out);
@@ -480,16 +523,21 @@ struct EffectSink<'a, S: StateMachine> {
 }
 
 impl<S: StateMachine> core::Output for EffectSink<'_, S> {
-    /// Always inlined: the core knows the kind of each effect, so none is built only to be taken apart.
+    /// Always inlined: the core knows the kind of each effect, so none is built only to be taken
+    /// apart.
     #[inline(always)]
     fn push(&mut self, effect: core::Effect) {
         match effect {
             core::Effect::Persist { id, what } => self.store.persist(id, what),
             core::Effect::Send { message, after } => self.outbox.send(message, after, self.out),
             core::Effect::Fetch { id } => self.store.fetch(id),
-            core::Effect::Purge { id, through } => self.store.publish(id, through, self.snapshots.newest()),
+            core::Effect::Purge { id, through } => {
+                self.store.publish(id, through, self.snapshots.newest())
+            }
             core::Effect::Mend { entries } => self.store.mend(entries),
-            core::Effect::ReadPart { to, last, offset } => self.snapshots.sending.want(Wanted { to, last, offset }),
+            core::Effect::ReadPart { to, last, offset } => {
+                self.snapshots.sending.want(Wanted { to, last, offset })
+            }
             core::Effect::SnapshotDamaged { last } => self.snapshots.replace(last),
             core::Effect::SnapshotWanted { covering } => self.snapshots.want_file(covering),
             core::Effect::KeepPart { asked, part } => self.snapshots.receive(&asked, *part),
@@ -500,7 +548,9 @@ impl<S: StateMachine> core::Output for EffectSink<'_, S> {
             core::Effect::Proposed { ticket, id } => self.waiting.add_proposal(id, ticket),
             core::Effect::Forwarded { ticket } => self.waiting.add_forward(ticket),
             core::Effect::ReadReady { ticket, index } => self.waiting.confirm_query(ticket, index),
-            core::Effect::Campaigning { ticket } => self.out.push(Effect::Reply { to: ticket, reply: Reply::Campaigning }),
+            core::Effect::Campaigning { ticket } => {
+                self.out.push(Effect::Reply { to: ticket, reply: Reply::Campaigning })
+            }
             core::Effect::Refused { ticket, why } => {
                 self.waiting.forget_query(ticket);
                 self.out.push(Effect::Reply { to: ticket, reply: Reply::Refused(why.into()) });
@@ -514,9 +564,14 @@ impl<S: StateMachine> core::Output for EffectSink<'_, S> {
             core::Effect::NotHandedOver { ticket, why } => {
                 self.out.push(Effect::Reply { to: ticket, reply: Reply::NotHandedOver(why) });
             }
-            core::Effect::Abandoned { ticket } => self.out.push(Effect::Reply { to: ticket, reply: Reply::Unknown }),
+            core::Effect::Abandoned { ticket } => {
+                self.out.push(Effect::Reply { to: ticket, reply: Reply::Unknown })
+            }
             core::Effect::Observe(observation) => {
-                if matches!(observation, Observation::RoleChanged { .. } | Observation::TermAdopted { .. }) {
+                if matches!(
+                    observation,
+                    Observation::RoleChanged { .. } | Observation::TermAdopted { .. }
+                ) {
                     self.waiting.leadership_ended();
                 }
                 self.out.observe(observation);
@@ -529,7 +584,8 @@ impl<S: StateMachine> Running<S> {
     fn apply_committed(&mut self, store: &mut Wal, out: &mut Effects<Node<S>>) {
         while self.seat.applied() < self.core.commit_index() {
             let index = self.seat.applied().next();
-            // Entries are applied in order, so a payload that is not in memory delays all later ones.
+            // Entries are applied in order, so a payload that is not in memory delays all later
+            // ones.
             let payload = match self.core.log().payload(index) {
                 View::Ready(payload) => payload,
                 View::Pending => {

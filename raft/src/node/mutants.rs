@@ -13,8 +13,14 @@ use crate::types::{LocalTime, LogId};
 use super::NodeConfig;
 
 impl<S: StateMachine> Snapshots<S> {
-    /// `SnapshotIndexTooHigh`: the file names the next entry. `OldSnapshotRemovedEarly`: the older files are removed now.
-    pub(super) fn take_wrongly(&mut self, config: &NodeConfig<S>, mut saving: Saving<S>, last: LogId) -> Saving<S> {
+    /// `SnapshotIndexTooHigh`: the file names the next entry. `OldSnapshotRemovedEarly`: the older
+    /// files are removed now.
+    pub(super) fn take_wrongly(
+        &mut self,
+        config: &NodeConfig<S>,
+        mut saving: Saving<S>,
+        last: LogId,
+    ) -> Saving<S> {
         if last.index > saving.index() {
             saving.name_next();
         }
@@ -30,7 +36,11 @@ impl<S: StateMachine> Node<S> {
     pub(super) fn purge_early(&mut self, now: LocalTime, last: LogId, out: &mut Effects<Self>) {
         let NodePhase::Running(running) = &self.phase else { return };
         if !running.snapshots.schedule.is_due(running.seat.applied()) {
-            self.step(now, core::Input::Snapshot(SnapshotInput::Kept { last, purge_to: last.index }), out);
+            self.step(
+                now,
+                core::Input::Snapshot(SnapshotInput::Kept { last, purge_to: last.index }),
+                out,
+            );
         }
     }
 }

@@ -23,7 +23,12 @@ impl Outbox {
 
     /// Sends a message, or keeps it until `after` is durable.
     #[inline(always)]
-    pub fn send<S: StateMachine>(&mut self, message: Message, after: IoId, out: &mut Effects<Node<S>>) {
+    pub fn send<S: StateMachine>(
+        &mut self,
+        message: Message,
+        after: IoId,
+        out: &mut Effects<Node<S>>,
+    ) {
         if after > self.durable && after.seq > 0 {
             self.waiting.push_back((after, message));
         } else {
@@ -37,7 +42,11 @@ impl Outbox {
     pub fn release<S: StateMachine>(&mut self, durable: IoId, out: &mut Effects<Node<S>>) {
         self.durable = durable;
         while let Some((_, message)) = self.waiting.pop_front_if(|(id, _)| *id <= durable) {
-            let covered = self.waiting.iter().take_while(|(id, _)| *id <= durable).any(|(_, later)| covers(later, &message));
+            let covered = self
+                .waiting
+                .iter()
+                .take_while(|(id, _)| *id <= durable)
+                .any(|(_, later)| covers(later, &message));
             if !covered {
                 push(message, out);
             }
@@ -46,7 +55,8 @@ impl Outbox {
 }
 
 fn covers(later: &Message, earlier: &Message) -> bool {
-    let same_way = later.envelope.to == earlier.envelope.to && later.envelope.term == earlier.envelope.term;
+    let same_way =
+        later.envelope.to == earlier.envelope.to && later.envelope.term == earlier.envelope.term;
     match (later.body.promise(), earlier.body.promise()) {
         (Promise::Log(matched), Promise::Log(before)) => same_way && matched >= before,
         (Promise::Nothing | Promise::Vote | Promise::OwnVote | Promise::Log(_), _) => false,

@@ -1,8 +1,8 @@
 //! State machines that keep their state on a disk of their own, such as an embedded database.
 //!
-//! The node gives them a note with everything that it knows beside the state: the last applied entry and the sessions. It has the
-//! format of a snapshot without the parts of the state machine. A start compares the note's digest with the state, and applies the
-//! log from there.
+//! The node gives them a note with everything that it knows beside the state: the last applied
+//! entry and the sessions. It has the format of a snapshot without the parts of the state machine.
+//! A start compares the note's digest with the state, and applies the log from there.
 //!
 //! Not here: snapshots in the node's folder ([`super::snapshots`]).
 
@@ -34,7 +34,11 @@ pub(super) struct Begun<S> {
 }
 
 /// Persists the state, and takes a view of it unless a light snapshot is enough.
-pub(super) fn begin<S: StateMachine>(applier: &mut Applier<S>, header: SnapshotHeader, needs_file: bool) -> Begun<S> {
+pub(super) fn begin<S: StateMachine>(
+    applier: &mut Applier<S>,
+    header: SnapshotHeader,
+    needs_file: bool,
+) -> Begun<S> {
     persist(applier, &header);
     let is_light = applier.witness().is_none() && is_light_snapshot(applier.machine(), &header);
     let machine = applier.machine();
@@ -50,7 +54,8 @@ pub(super) fn begin<S: StateMachine>(applier: &mut Applier<S>, header: SnapshotH
     }
 }
 
-/// A `persist` returns no error, so the note must show that it has worked. Without snapshots, followers may need each entry.
+/// A `persist` returns no error, so the note must show that it has worked. Without snapshots,
+/// followers may need each entry.
 fn is_light_snapshot<S: StateMachine>(machine: &S, header: &SnapshotHeader) -> bool {
     let is_noted = |note: Bytes| {
         let mut first = Vec::new();
@@ -73,32 +78,50 @@ fn persist<S: StateMachine>(applier: &mut Applier<S>, header: &SnapshotHeader) {
     });
 }
 
-/// Returns whether the node has a newer snapshot of its log than a persisted state, as after the restore of a database's backup.
-/// A node that started from the older state could send followers no snapshot until it has taken another one. With light
-/// snapshots, it must take one for them anyway.
-pub(super) fn is_outdated<S: StateMachine>(config: &NodeConfig<S>, state: &SnapshotHeader, recovered: &Recovered) -> bool {
-    let is_newer = |(last, _): &(LogId, u64)| last.index > state.last.index && recovered.log.holds(*last);
+/// Returns whether the node has a newer snapshot of its log than a persisted state, as after the
+/// restore of a database's backup. A node that started from the older state could send followers no
+/// snapshot until it has taken another one. With light snapshots, it must take one for them anyway.
+pub(super) fn is_outdated<S: StateMachine>(
+    config: &NodeConfig<S>,
+    state: &SnapshotHeader,
+    recovered: &Recovered,
+) -> bool {
+    let is_newer =
+        |(last, _): &(LogId, u64)| last.index > state.last.index && recovered.log.holds(*last);
     !config.machine.has_light_snapshots() && recovered.snapshots.iter().any(is_newer)
 }
 
 /// Starts from the state that the state machine has kept, if it belongs to this log.
-pub(super) fn restore<S: StateMachine>(config: &NodeConfig<S>, log: &LogView) -> Option<Restored<S>> {
+pub(super) fn restore<S: StateMachine>(
+    config: &NodeConfig<S>,
+    log: &LogView,
+) -> Option<Restored<S>> {
     let (mut records, mut state) = (Records::default(), None);
     for piece in config.machine.persisted()?.chunks(PIECE_BYTES) {
         records.add(piece);
         while let Some(record) = records.take_record().ok()? {
             let Some((_, restoring)) = &mut state else {
                 let header = SnapshotHeader::decode(&record).ok()?;
-                // A crash may leave entries that a leader had replaced. A light snapshot has no older file to fall back on.
-                let replaces = config.machine.has_light_snapshots() && header.last.index > log.head().index;
+                // A crash may leave entries that a leader had replaced. A light snapshot has no
+                // older file to fall back on.
+                let replaces =
+                    config.machine.has_light_snapshots() && header.last.index > log.head().index;
                 if header.cluster != config.raft.cluster || !(fits(log, header.last) || replaces) {
                     return None;
                 }
-                // The state would replace the whole log. Without snapshots, no follower could get those entries from this node.
-                if !log.holds(header.last) && log.head().index == LogIndex(0) && config.machine.save(None).is_none() {
+                // The state would replace the whole log. Without snapshots, no follower could get
+                // those entries from this node.
+                if !log.holds(header.last)
+                    && log.head().index == LogIndex(0)
+                    && config.machine.save(None).is_none()
+                {
                     return None;
                 }
-                let restoring = Restoring::begin(config.machine.clone(), &config.raft.limits, header.last.index);
+                let restoring = Restoring::begin(
+                    config.machine.clone(),
+                    &config.raft.limits,
+                    header.last.index,
+                );
                 state = Some((header, restoring));
                 continue;
             };

@@ -4,10 +4,12 @@
 //!  a part ---> waits ---> is being written ---> goes into the state machine ---> gone
 //! ```
 //!
-//! A part is answered when it arrives, unless too many wait for the disk. So the leader's work and the follower's overlap, even if
-//! the leader's release sends one part at a time. Later releases send several ([`room_bytes`]).
+//! A part is answered when it arrives, unless too many wait for the disk. So the leader's work and
+//! the follower's overlap, even if the leader's release sends one part at a time. Later releases
+//! send several ([`room_bytes`]).
 //!
-//! The state machine counts only when the whole file is durable. Not here: the file ([`super::snapshots`]).
+//! The state machine counts only when the whole file is durable. Not here: the file
+//! ([`super::snapshots`]).
 
 use std::collections::VecDeque;
 
@@ -21,7 +23,8 @@ use crate::core::audit::ensure;
 use crate::message::{Envelope, SnapshotPart};
 use crate::store::snapshot::SnapshotFault;
 
-/// The bytes that a leader may send without an answer. As many again may wait for the disk while parts are answered.
+/// The bytes that a leader may send without an answer. As many again may wait for the disk while
+/// parts are answered.
 pub(super) const fn room_bytes(limits: &Limits) -> u64 {
     limits.append_bytes_max.saturating_mul(3)
 }
@@ -49,19 +52,34 @@ pub(super) struct Arriving<S> {
 enum State<S> {
     Restoring(Box<Restore<S>>),
     Restored(Restored<S>),
-    /// Some parts arrived before the last boot. So the whole file must be read when the last part is there.
+    /// Some parts arrived before the last boot. So the whole file must be read when the last part
+    /// is there.
     Unread,
 }
 
 impl<S: StateMachine> Arriving<S> {
     /// Begins after the bytes that arrived before the last boot.
     pub fn begin(asked: Envelope, part: &SnapshotPart, arrived: u64, room_bytes: u64) -> Self {
-        let state = if arrived == 0 { State::Restoring(Box::new(Restore::begin(part.last))) } else { State::Unread };
+        let state = if arrived == 0 {
+            State::Restoring(Box::new(Restore::begin(part.last)))
+        } else {
+            State::Unread
+        };
         let (file_bytes, parts) = (part.file_bytes, VecDeque::new());
-        Self { asked, file_bytes, arrived, parts, being_written: 0, room_bytes, owes_answer: false, state }
+        Self {
+            asked,
+            file_bytes,
+            arrived,
+            parts,
+            being_written: 0,
+            room_bytes,
+            owes_answer: false,
+            state,
+        }
     }
 
-    /// Lets the state machine skip the parts that it has. The answers then ask for later offsets, which every release accepts.
+    /// Lets the state machine skip the parts that it has. The answers then ask for later offsets,
+    /// which every release accepts.
     pub fn skipping(mut self, may_skip: bool) -> Self {
         if let State::Restoring(restore) = &mut self.state {
             restore.may_skip = may_skip;
@@ -73,19 +91,28 @@ impl<S: StateMachine> Arriving<S> {
     pub fn take(&mut self, asked: Envelope, mut offset: u64, mut bytes: Bytes) {
         (self.asked, self.owes_answer) = (asked, true);
         // A skip may end within a part that was already in flight.
-        if matches!(&self.state, State::Restoring(restore) if restore.may_skip) && offset < self.arrived {
-            let known = usize::try_from(self.arrived - offset).unwrap_or(usize::MAX).min(bytes.len());
+        if matches!(&self.state, State::Restoring(restore) if restore.may_skip)
+            && offset < self.arrived
+        {
+            let known =
+                usize::try_from(self.arrived - offset).unwrap_or(usize::MAX).min(bytes.len());
             (offset, bytes) = (self.arrived, bytes.slice(known..));
         }
-        if offset == self.arrived && !bytes.is_empty() && self.waiting_bytes() < self.room_bytes.saturating_mul(2) {
+        if offset == self.arrived
+            && !bytes.is_empty()
+            && self.waiting_bytes() < self.room_bytes.saturating_mul(2)
+        {
             self.arrived = self.arrived.saturating_add(bytes.len() as u64);
             self.parts.push_back(bytes);
         }
     }
 
-    /// The offset of the part that the leader shall send now. After the last part, the answer is that of the whole snapshot.
+    /// The offset of the part that the leader shall send now. After the last part, the answer is
+    /// that of the whole snapshot.
     pub fn take_answer(&mut self) -> Option<u64> {
-        let is_due = self.owes_answer && self.waiting_bytes() < self.room_bytes && self.arrived < self.file_bytes;
+        let is_due = self.owes_answer
+            && self.waiting_bytes() < self.room_bytes
+            && self.arrived < self.file_bytes;
         self.owes_answer &= !is_due;
         is_due.then_some(self.arrived)
     }
@@ -98,7 +125,10 @@ impl<S: StateMachine> Arriving<S> {
     pub fn audit(&self, room_bytes: u64) -> Result<(), String> {
         let bytes = self.waiting_bytes() - self.parts.back().map_or(0, |part| part.len() as u64);
         let bytes_max = room_bytes.saturating_mul(2);
-        ensure!(bytes <= bytes_max, "found {bytes} bytes of a snapshot that wait for the disk, expected at most {bytes_max}");
+        ensure!(
+            bytes <= bytes_max,
+            "found {bytes} bytes of a snapshot that wait for the disk, expected at most {bytes_max}"
+        );
         Ok(())
     }
 
@@ -117,7 +147,9 @@ impl<S: StateMachine> Arriving<S> {
         if let State::Restoring(restore) = &mut self.state {
             match restore.add(config, part)? {
                 Some(restored) => self.state = State::Restored(restored),
-                None if self.parts.is_empty() && self.arrived >= self.file_bytes => return Err(SnapshotFault::Damaged),
+                None if self.parts.is_empty() && self.arrived >= self.file_bytes => {
+                    return Err(SnapshotFault::Damaged);
+                }
                 None => {
                     let gap = restore.take_gap(waiting_bytes);
                     self.leave_out(gap)?;
@@ -130,7 +162,11 @@ impl<S: StateMachine> Arriving<S> {
     /// Asks the leader to continue after a gap. The snapshot's digest must still follow.
     fn leave_out(&mut self, gap: u64) -> Result<(), SnapshotFault> {
         if gap > 0 {
-            self.arrived = self.arrived.checked_add(gap).filter(|end| *end < self.file_bytes).ok_or(SnapshotFault::Damaged)?;
+            self.arrived = self
+                .arrived
+                .checked_add(gap)
+                .filter(|end| *end < self.file_bytes)
+                .ok_or(SnapshotFault::Damaged)?;
             self.owes_answer = true;
         }
         Ok(())

@@ -1,6 +1,8 @@
-//! The abilities that members of older releases lack. While one lacks an ability, the others do without it.
+//! The abilities that members of older releases lack. While one lacks an ability, the others do
+//! without it.
 //!
-//! Members that were never met count as able, except before the first expiry of sessions ([`super::log_time`]).
+//! Members that were never met count as able, except before the first expiry of sessions
+//! ([`super::log_time`]).
 
 use std::collections::BTreeSet;
 
@@ -42,19 +44,20 @@ fn note(lacking: &mut Vec<NodeId>, member: NodeId, is_able: bool) {
 }
 
 impl<S: StateMachine> Node<S> {
-    /// Notes whether a member can read snapshots. While one cannot, the log keeps all entries, because this member may need
-    /// them.
+    /// Notes whether a member can read snapshots. While one cannot, the log keeps all entries,
+    /// because this member may need them.
     pub fn meet(&mut self, member: NodeId, reads_snapshots: bool) {
         note(&mut self.lacking.snapshots, member, reads_snapshots);
     }
 
-    /// Notes whether a member's release knows membership changes. While one does not, there are none, and no reads by lease.
+    /// Notes whether a member's release knows membership changes. While one does not, there are
+    /// none, and no reads by lease.
     pub fn meet_changes(&mut self, member: NodeId, knows_changes: bool) {
         note(&mut self.lacking.changes, member, knows_changes);
     }
 
-    /// Notes whether a member's release knows incarnations and addresses of members. While one does not, they get none. Its
-    /// followers cannot serve linearizable reads either.
+    /// Notes whether a member's release knows incarnations and addresses of members. While one does
+    /// not, they get none. Its followers cannot serve linearizable reads either.
     pub fn meet_details(&mut self, member: NodeId, knows_details: bool) {
         note(&mut self.lacking.details, member, knows_details);
         if let Some(met) = &mut self.lacking.met {
@@ -75,21 +78,35 @@ impl<S: StateMachine> Node<S> {
         [snapshots, changes, details, witnesses].into_iter().any(|lacking| !lacking.is_empty())
     }
 
-    /// Returns whether one of these nodes is a member, or may still be one by the last committed members.
+    /// Returns whether one of these nodes is a member, or may still be one by the last committed
+    /// members.
     pub(super) fn has_member_among(&self, nodes: &[NodeId]) -> bool {
-        let has = |core: &Core, node| core.membership().contains(node) || core.members_at(core.commit_index()).contains(node);
+        let has = |core: &Core, node| {
+            core.membership().contains(node) || core.members_at(core.commit_index()).contains(node)
+        };
         nodes.iter().any(|node| self.core().is_none_or(|core| has(core, *node)))
     }
 
-    /// The best member to take over, while some may not know that order. `None` leaves the choice to the core.
+    /// The best member to take over, while some may not know that order. `None` leaves the choice
+    /// to the core.
     pub(super) fn successor_of_this_release(&self) -> Option<NodeId> {
         let core = self.core().filter(|_| !self.lacking.details.is_empty())?;
         let (Role::Leader(leader), members) = (core.role(), core.membership()) else { return None };
-        let knowing: Vec<NodeId> = members.voters().iter().copied().filter(|node| !self.lacking.details.contains(node)).collect();
+        let knowing: Vec<NodeId> = members
+            .voters()
+            .iter()
+            .copied()
+            .filter(|node| !self.lacking.details.contains(node))
+            .collect();
         // The others do not answer a successor's request for votes either.
-        let is_able = |node: &NodeId| knowing.contains(node) && !members.is_witness(*node) && quorum::elects(members, &knowing);
+        let is_able = |node: &NodeId| {
+            knowing.contains(node)
+                && !members.is_witness(*node)
+                && quorum::elects(members, &knowing)
+        };
         let able = leader.followers.iter().filter(|(node, _)| is_able(node));
-        able.max_by_key(|(_, progress)| (progress.matched, progress.heard_at)).map(|(node, _)| *node)
+        able.max_by_key(|(_, progress)| (progress.matched, progress.heard_at))
+            .map(|(node, _)| *node)
     }
 
     /// Adapts a change to the releases of the members.
@@ -98,15 +115,26 @@ impl<S: StateMachine> Node<S> {
     /// A member, now or after the change, whose release would not understand the change.
     pub(super) fn adapt(&self, change: Change) -> Result<Change, NodeId> {
         let Some(members) = self.core().map(Core::membership) else { return Ok(change) };
-        let joins = |node: NodeId| [&change.voters, &change.witnesses, &change.learners].iter().any(|set| set.contains(&node));
-        // A member without a vote need not understand its own removal. It may have been added by mistake.
-        let stays = |node: NodeId| members.is_voter(node) || members.contains(node) && !change.gone.contains(&node);
-        let first = |lacking: &[NodeId]| lacking.iter().copied().find(|node| stays(*node) || joins(*node));
+        let joins = |node: NodeId| {
+            [&change.voters, &change.witnesses, &change.learners]
+                .iter()
+                .any(|set| set.contains(&node))
+        };
+        // A member without a vote need not understand its own removal. It may have been added by
+        // mistake.
+        let stays = |node: NodeId| {
+            members.is_voter(node) || members.contains(node) && !change.gone.contains(&node)
+        };
+        let first =
+            |lacking: &[NodeId]| lacking.iter().copied().find(|node| stays(*node) || joins(*node));
         let has_only_roles = first(&self.lacking.details);
         let needs_details = !change.is_about_roles() || !members.has_only_roles();
         let needs_witnesses = !change.witnesses.is_empty() || members.has_witnesses();
         let knows_no_witnesses = first(&self.lacking.witnesses).filter(|_| needs_witnesses);
-        match first(&self.lacking.changes).or(has_only_roles.filter(|_| needs_details)).or(knows_no_witnesses) {
+        match first(&self.lacking.changes)
+            .or(has_only_roles.filter(|_| needs_details))
+            .or(knows_no_witnesses)
+        {
             Some(node) => Err(node),
             None => Ok(Change { has_only_roles: has_only_roles.is_some(), ..change }),
         }

@@ -1,7 +1,8 @@
 //! The requests of clients to a node, and its answers.
 //!
-//! An answer says one of three things: the request took effect, it had no effect and never will, or the outcome is
-//! unknown ([`Reply::Unknown`]). These are never mixed up, because clients act on the difference.
+//! An answer says one of three things: the request took effect, it had no effect and never will, or
+//! the outcome is unknown ([`Reply::Unknown`]). These are never mixed up, because clients act on
+//! the difference.
 
 use bytes::Bytes;
 use thiserror::Error;
@@ -37,30 +38,35 @@ pub enum Request {
         /// The query for the state machine.
         query: Bytes,
     },
-    /// As [`Self::Query`], but the leader may answer without asking the others, if it has heard them a moment ago. That is faster, and
-    /// linearizable as long as no clock drifts by more than [`Config::clock_drift_ppm`](crate::config::Config::clock_drift_ppm).
+    /// As [`Self::Query`], but the leader may answer without asking the others, if it has heard
+    /// them a moment ago. That is faster, and linearizable as long as no clock drifts by more than
+    /// [`Config::clock_drift_ppm`](crate::config::Config::clock_drift_ppm).
     LeaseQuery {
         /// The query for the state machine.
         query: Bytes,
     },
-    /// As [`Self::Query`], at any member. A follower asks its leader up to which entry it must have applied the log, and answers
-    /// itself. So readers can be spread over all members.
+    /// As [`Self::Query`], at any member. A follower asks its leader up to which entry it must have
+    /// applied the log, and answers itself. So readers can be spread over all members.
     FollowerQuery {
         /// The query for the state machine.
         query: Bytes,
     },
-    /// Read the state of this node as it is now. It may be old. The answer says up to which entry it was applied.
+    /// Read the state of this node as it is now. It may be old. The answer says up to which entry
+    /// it was applied.
     LocalQuery {
         /// The query for the state machine.
         query: Bytes,
     },
-    /// An operator's request to campaign now instead of at the next election timeout, with a pre-vote if that is on. It
-    /// never disturbs a working leader, so it cannot transfer a leadership.
+    /// An operator's request to campaign now instead of at the next election timeout, with a
+    /// pre-vote if that is on. It never disturbs a working leader, so it cannot transfer a
+    /// leadership.
     Campaign,
-    /// An operator's request to take a snapshot of everything that this node has applied, and to purge its log.
+    /// An operator's request to take a snapshot of everything that this node has applied, and to
+    /// purge its log.
     Snapshot,
-    /// An operator's request to transfer leadership, for example before a machine is stopped. The successor catches up first. Then
-    /// clients hear [`Refused::Busy`], at most for the longest election timeout.
+    /// An operator's request to transfer leadership, for example before a machine is stopped. The
+    /// successor catches up first. Then clients hear [`Refused::Busy`], at most for the longest
+    /// election timeout.
     HandOver {
         /// The member that shall lead; the first one that has caught up if there is none.
         to: Option<NodeId>,
@@ -73,15 +79,16 @@ pub enum Request {
     Members,
     /// Tell how this node is. A server answers even if its node has halted.
     Status,
-    /// An operator's request for the next bytes of a snapshot's file, for a backup. Only a server answers it.
+    /// An operator's request for the next bytes of a snapshot's file, for a backup. Only a server
+    /// answers it.
     ReadSnapshot {
         /// The last entry that the snapshot covers.
         last: LogId,
         /// The offset in its file.
         offset: u64,
     },
-    /// Tell the last entry that this node has applied, as a [`Reply::Answered`] without output. A server first waits a quarter of a
-    /// second at most for an entry.
+    /// Tell the last entry that this node has applied, as a [`Reply::Answered`] without output. A
+    /// server first waits a quarter of a second at most for an entry.
     WaitApplied {
         /// The index of that entry.
         index: LogIndex,
@@ -113,12 +120,13 @@ pub enum Reply {
     },
     /// It had no effect and never will have.
     Refused(Refused),
-    /// It may have taken effect, or may still do so, for example because leadership was lost. Repeat it with the same
-    /// number to find out.
+    /// It may have taken effect, or may still do so, for example because leadership was lost.
+    /// Repeat it with the same number to find out.
     Unknown,
     /// The session no longer exists. It is unknown if the command took effect before.
     SessionExpired,
-    /// The client had said that it needs this answer no more, or the cache had no room for it. The command is not applied again.
+    /// The client had said that it needs this answer no more, or the cache had no room for it. The
+    /// command is not applied again.
     Forgotten,
     /// The node campaigns. The result of the election is open.
     Campaigning,
@@ -164,7 +172,12 @@ pub enum Reply {
 #[non_exhaustive]
 pub enum Refused {
     /// This node does not lead. Another one may.
-    #[error("the member does not lead{}", leader.map(|leader| format!(", and follows node {leader}")).unwrap_or_default())]
+    #[
+        error(
+            "the member does not lead{}",
+            leader.map(|leader| format!(", and follows node {leader}")).unwrap_or_default()
+        )
+    ]
     NotLeader {
         /// The leader, as far as this node knows.
         leader: Option<NodeId>,
@@ -178,23 +191,30 @@ pub enum Refused {
     /// The node is still reading its disk, or has stopped.
     #[error("the member is starting, or has stopped")]
     NotReady,
-    /// The node leads, hears a leader, started a moment ago, has no vote, has a stalled disk or a damaged log, or is
-    /// still writing its vote for itself.
+    /// The node leads, hears a leader, started a moment ago, has no vote, has a stalled disk or a
+    /// damaged log, or is still writing its vote for itself.
     #[error("the member may not campaign now: it leads, hears a leader, or cannot be elected")]
     MayNotCampaign,
-    /// The snapshot could not be written, or the state machine has none. The node continues without it.
-    #[error("the snapshot cannot be written or read, it waits for an upgrade, or the state machine has none")]
+    /// The snapshot could not be written, or the state machine has none. The node continues without
+    /// it.
+    #[error(
+        "the snapshot cannot be written or read, it waits for an upgrade, or the state machine has \
+         none"
+    )]
     NoSnapshot,
     /// The role of the sender does not allow this request. It needs an operator or a member.
     #[error("the role in the certificate does not allow it; it needs an operator or a member")]
     NotAllowed,
-    /// A member could not read the command: it is one of another state machine, or newer than that member.
+    /// A member could not read the command: it is one of another state machine, or newer than that
+    /// member.
     #[error(
-        "not every member can read it: it is one of another state machine, or of a newer version; `squallctl status` shows the versions; \
-         upgrade the older members, and run `squallctl remove` for one that is lost for ever"
+        "not every member can read it: it is one of another state machine, or of a newer version; \
+         `squallctl status` shows the versions; upgrade the older members, and run `squallctl \
+         remove` for one that is lost for ever"
     )]
     Unreadable,
-    /// The state machine has no room for the command. Clients of older releases hear [`Self::Busy`].
+    /// The state machine has no room for the command. Clients of older releases hear
+    /// [`Self::Busy`].
     #[error("the disks of the members have no room for it; `squallctl status` names them")]
     NoRoom,
 }
@@ -217,7 +237,9 @@ impl Reply {
     pub fn from_outcome(index: LogIndex, outcome: Outcome) -> Self {
         match outcome {
             Outcome::Registered { session } => Self::Registered { session },
-            Outcome::Applied { output, .. } | Outcome::Repeated { output: Some(output), .. } => Self::Applied { index, output },
+            Outcome::Applied { output, .. } | Outcome::Repeated { output: Some(output), .. } => {
+                Self::Applied { index, output }
+            }
             Outcome::Repeated { output: None, .. } => Self::Forgotten,
             // Of all internal entries, only membership changes have a client that waits.
             Outcome::Internal => Self::Changed { index },
@@ -366,7 +388,9 @@ mod tests {
     use super::*;
 
     /// Checks the values that `make` builds from all combinations of four small numbers.
-    fn assert_distinct<T: HashEncode + PartialEq + Debug>(make: impl Fn([u64; 4], Bytes) -> Vec<T>) {
+    fn assert_distinct<T: HashEncode + PartialEq + Debug>(
+        make: impl Fn([u64; 4], Bytes) -> Vec<T>,
+    ) {
         let mut seen = BTreeMap::new();
         for bits in 0..16_u64 {
             let numbers = [0, 1, 2, 3].map(|bit| 1 + (bits >> bit & 1));
@@ -387,13 +411,20 @@ mod tests {
                 Request::Members,
                 Request::Campaign,
                 Request::Snapshot,
-                Request::Command { session: SessionId(a), sequence: b, first_outstanding: c, command: bytes.clone() },
+                Request::Command {
+                    session: SessionId(a),
+                    sequence: b,
+                    first_outstanding: c,
+                    command: bytes.clone(),
+                },
                 Request::Query { query: bytes.clone() },
                 Request::LeaseQuery { query: bytes.clone() },
                 Request::LocalQuery { query: bytes.clone() },
                 Request::FollowerQuery { query: bytes },
                 Request::HandOver { to: (a > 1).then_some(NodeId(b - 1)), within_ns: c },
-                Request::Change(Change::default().learner(NodeId(a)).at(NodeId(b), format!("host:{c}"))),
+                Request::Change(
+                    Change::default().learner(NodeId(a)).at(NodeId(b), format!("host:{c}")),
+                ),
                 Request::Change(Change::default().learner(NodeId(a)).renewed(NodeId(b))),
                 Request::Change(Change::default().without(NodeId(a)).witness(NodeId(b))),
                 Request::Change(Change::default().learner(NodeId(a))),
@@ -406,7 +437,13 @@ mod tests {
     fn different_replies_have_different_encodings() {
         assert_distinct(|[a, b, ..], output| {
             let (index, node) = (LogIndex(a), NodeId(b - 1));
-            let plain = [Refused::Busy, Refused::TooLarge, Refused::NotReady, Refused::MayNotCampaign, Refused::NoSnapshot];
+            let plain = [
+                Refused::Busy,
+                Refused::TooLarge,
+                Refused::NotReady,
+                Refused::MayNotCampaign,
+                Refused::NoSnapshot,
+            ];
             let replies = [
                 Reply::Unknown,
                 Reply::SessionExpired,
@@ -423,7 +460,10 @@ mod tests {
                 Reply::HandedOver { to: node },
                 Reply::NotHandedOver(HandoverError::TooLate(node)),
                 Reply::NotChanged(ChangeError::OlderRelease(node)),
-                Reply::Members { since: index, members: Configuration::of_voters([node]).expect("one voter") },
+                Reply::Members {
+                    since: index,
+                    members: Configuration::of_voters([node]).expect("one voter"),
+                },
             ];
             replies.into_iter().chain(plain.map(Reply::Refused)).collect()
         });

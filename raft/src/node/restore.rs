@@ -1,6 +1,8 @@
-//! Restores a state machine from the bytes of a snapshot, which come from the disk or from a leader.
+//! Restores a state machine from the bytes of a snapshot, which come from the disk or from a
+//! leader.
 //!
-//! Not here: the choice of the snapshot ([`super::booting`]), the parts from a leader ([`super::receiving`]).
+//! Not here: the choice of the snapshot ([`super::booting`]), the parts from a leader
+//! ([`super::receiving`]).
 
 use bytes::Bytes;
 
@@ -22,7 +24,8 @@ pub(super) struct Restore<S> {
     offset: u64,
     records: Records,
     state: Option<(SnapshotHeader, Restoring<S>)>,
-    /// True if the state machine may [skip parts](StateMachine::skip_parts), because no file needs them.
+    /// True if the state machine may [skip parts](StateMachine::skip_parts), because no file needs
+    /// them.
     pub may_skip: bool,
 }
 
@@ -49,7 +52,11 @@ impl<S: StateMachine> Restore<S> {
     }
 
     /// Handles the result of a read. Returns the applier after the snapshot's last record.
-    pub fn take(&mut self, config: &NodeConfig<S>, reply: &DiskReply) -> Result<Option<Restored<S>>, SnapshotFault> {
+    pub fn take(
+        &mut self,
+        config: &NodeConfig<S>,
+        reply: &DiskReply,
+    ) -> Result<Option<Restored<S>>, SnapshotFault> {
         match reply {
             DiskReply::Bytes(bytes) if !bytes.is_empty() => self.add(config, bytes.clone()),
             _ => Err(SnapshotFault::Damaged), // The file ends before the snapshot.
@@ -57,7 +64,11 @@ impl<S: StateMachine> Restore<S> {
     }
 
     /// Takes the next bytes of the file, like [`Self::take`].
-    pub fn add(&mut self, config: &NodeConfig<S>, bytes: Bytes) -> Result<Option<Restored<S>>, SnapshotFault> {
+    pub fn add(
+        &mut self,
+        config: &NodeConfig<S>,
+        bytes: Bytes,
+    ) -> Result<Option<Restored<S>>, SnapshotFault> {
         self.offset += bytes.len() as u64;
         self.records.add_shared(bytes);
         while let Some(record) = self.records.take_record()? {
@@ -66,7 +77,11 @@ impl<S: StateMachine> Restore<S> {
                     // The header is kept, and must not keep all these bytes alive.
                     let header = SnapshotHeader::decode(&Bytes::copy_from_slice(&record))?;
                     self.check(config, &header)?;
-                    let restoring = Restoring::begin(config.machine.fresh(), &config.raft.limits, header.last.index);
+                    let restoring = Restoring::begin(
+                        config.machine.fresh(),
+                        &config.raft.limits,
+                        header.last.index,
+                    );
                     self.state = Some((header, restoring));
                 }
                 Some((_, restoring)) => {
@@ -76,7 +91,9 @@ impl<S: StateMachine> Restore<S> {
                     }
                 }
             }
-            if let Some((header, restoring)) = self.state.take_if(|(_, restoring)| restoring.is_whole()) {
+            if let Some((header, restoring)) =
+                self.state.take_if(|(_, restoring)| restoring.is_whole())
+            {
                 return Ok(Some((header, Box::new(restoring.finish()?))));
             }
         }
@@ -93,6 +110,11 @@ impl<S: StateMachine> Restore<S> {
         if (found_cluster, header.last) == (cluster, self.last) {
             return Ok(());
         }
-        Err(SnapshotFault::Another { found_cluster, found: header.last, cluster, expected: self.last })
+        Err(SnapshotFault::Another {
+            found_cluster,
+            found: header.last,
+            cluster,
+            expected: self.last,
+        })
     }
 }

@@ -12,7 +12,8 @@ use crate::types::LogIndex;
 /// The time of a node's next snapshot.
 #[derive(Clone, Debug)]
 pub(super) struct Schedule {
-    /// The last entry of the latest snapshot that was begun or restored. That snapshot may have failed.
+    /// The last entry of the latest snapshot that was begun or restored. That snapshot may have
+    /// failed.
     latest: LogIndex,
     /// The applied index at which it is this node's turn.
     turn: LogIndex,
@@ -32,12 +33,21 @@ const NEVER: LogIndex = LogIndex(u64::MAX);
 impl Schedule {
     /// The schedule of the settings, after a snapshot up to `latest`.
     pub fn behind<S>(config: &NodeConfig<S>, latest: LogIndex) -> Self {
-        let bytes_max = Some(config.raft.snapshots.bytes).filter(|bytes| *bytes > 0).unwrap_or(u64::MAX);
-        Self { latest, turn: due_after(config, latest), needed: NEVER, bytes: 0, bytes_max, bytes_min: 0, members_since: None }
+        let bytes_max =
+            Some(config.raft.snapshots.bytes).filter(|bytes| *bytes > 0).unwrap_or(u64::MAX);
+        Self {
+            latest,
+            turn: due_after(config, latest),
+            needed: NEVER,
+            bytes: 0,
+            bytes_max,
+            bytes_min: 0,
+            members_since: None,
+        }
     }
 
-    /// Finds this node's turn among the present members. They take their snapshots at different times, so that they are never all
-    /// busy with it.
+    /// Finds this node's turn among the present members. They take their snapshots at different
+    /// times, so that they are never all busy with it.
     #[inline]
     pub fn follow_members(&mut self, config: &Config, core: &Core, applied: LogIndex) {
         if self.members_since != Some(core.present_members().0) {
@@ -49,17 +59,27 @@ impl Schedule {
     fn find_turn(&mut self, config: &Config, core: &Core, applied: LogIndex) {
         let (since, members) = core.present_members();
         // The members of a change must not all find that their new turn has passed.
-        let from = if self.members_since.replace(since).is_some() { applied.max(self.latest) } else { self.latest };
+        let from = if self.members_since.replace(since).is_some() {
+            applied.max(self.latest)
+        } else {
+            self.latest
+        };
         let (members, Snapshots { entries, bytes, .. }) = (members.members(), config.snapshots);
-        let Some(position) = members.iter().position(|node| *node == config.me.node) else { return };
+        let Some(position) = members.iter().position(|node| *node == config.me.node) else {
+            return;
+        };
         let share = |whole: u64| whole.saturating_mul(position as u64) / members.len() as u64;
         if self.turn != NEVER && !self.is_due(from) {
             let shift = share(entries);
             let periods = from.0.saturating_sub(shift) / entries + u64::from(from.0 >= shift);
-            self.turn =
-                LogIndex(shift.saturating_add(periods.saturating_mul(entries)).min(self.latest.0.saturating_add(entries)));
+            self.turn = LogIndex(
+                shift
+                    .saturating_add(periods.saturating_mul(entries))
+                    .min(self.latest.0.saturating_add(entries)),
+            );
         }
-        // No member knows the bytes before its latest snapshot. So each one has a period of its own length.
+        // No member knows the bytes before its latest snapshot. So each one has a period of its own
+        // length.
         if bytes > 0 {
             self.bytes_max = bytes - share(bytes) / 4;
         }
@@ -73,7 +93,8 @@ impl Schedule {
 
     /// The bytes of the entries between the latest snapshot and an applied index.
     pub const fn log_bytes(&self, applied: LogIndex) -> u64 {
-        self.bytes.saturating_add(applied.0.saturating_sub(self.latest.0).saturating_mul(ENTRY_BYTES))
+        self.bytes
+            .saturating_add(applied.0.saturating_sub(self.latest.0).saturating_mul(ENTRY_BYTES))
     }
 
     /// The last entry of the latest snapshot that was begun or restored.

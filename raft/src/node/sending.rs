@@ -1,6 +1,8 @@
-//! The parts of snapshots that followers wait for. One part is read at a time, from a file or from a stream.
+//! The parts of snapshots that followers wait for. One part is read at a time, from a file or from
+//! a stream.
 //!
-//! Not here: when a follower needs a part ([`crate::core::snapshots`]), which snapshots exist ([`super::kept`], [`super::stream`]).
+//! Not here: when a follower needs a part ([`crate::core::snapshots`]), which snapshots exist
+//! ([`super::kept`], [`super::stream`]).
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -59,12 +61,21 @@ impl Sending {
     }
 
     /// Begins to read the next part, which has up to `len` bytes, if that is due.
-    pub fn read_next<S: StateMachine>(&mut self, streams: &mut Streams<S>, len: u64, start: impl FnOnce(DiskOp) -> OpId) {
+    pub fn read_next<S: StateMachine>(
+        &mut self,
+        streams: &mut Streams<S>,
+        len: u64,
+        start: impl FnOnce(DiskOp) -> OpId,
+    ) {
         if self.reading.is_none()
             && let Some(part @ Wanted { last, offset, .. }) = self.waiting.pop_front()
         {
             let of_stream = streams.read(last, offset, len);
-            let read = if of_stream.is_some() { stream::pause() } else { DiskOp::Read { file: file_name(last), offset, len } };
+            let read = if of_stream.is_some() {
+                stream::pause()
+            } else {
+                DiskOp::Read { file: file_name(last), offset, len }
+            };
             self.reading = Some(Reading { op: start(read), part, of_stream });
         }
     }

@@ -7,15 +7,19 @@
 //!                                                           +-----> a state machine (at a boot, or from a leader)
 //! ```
 //!
-//! One file is written at a time, and one part is read for a follower. Both run beside the log's own writes. A failure costs
-//! only the snapshot: the log does not depend on it before it is whole. A failed sync of the folder stops the store, though.
+//! One file is written at a time, and one part is read for a follower. Both run beside the log's
+//! own writes. A failure costs only the snapshot: the log does not depend on it before it is whole.
+//! A failed sync of the folder stops the store, though.
 //!
-//! A file is written in pieces, and the next piece is made while the disk writes one. Long pieces are synced now and then, with all
-//! before them. A node that takes a snapshot shares its disk with the commits ([`super::turns`]). A follower that needs a leader's
-//! snapshot is behind, and no commit waits for its log.
+//! A file is written in pieces, and the next piece is made while the disk writes one. Long pieces
+//! are synced now and then, with all before them. A node that takes a snapshot shares its disk with
+//! the commits ([`super::turns`]). A follower that needs a leader's snapshot is behind, and no
+//! commit waits for its log.
 //!
-//! Not here: when a follower needs one ([`crate::core::snapshots`]), the bytes ([`crate::store::snapshot`]).
-//! Read next: [`super::kept`], [`super::draft`], [`super::receiving`], [`super::sending`], [`super::restore`].
+//! Not here: when a follower needs one ([`crate::core::snapshots`]), the bytes
+//! ([`crate::store::snapshot`]).
+//! Read next: [`super::kept`], [`super::draft`], [`super::receiving`], [`super::sending`],
+//! [`super::restore`].
 
 use bytes::Bytes;
 
@@ -82,7 +86,8 @@ pub(super) struct Snapshots<S> {
     light: Option<Light>,
     pub streams: Streams<S>,
     pub has_streams: bool,
-    /// True once a snapshot has turned out to be one for a witness, which has no state machine to persist it.
+    /// True once a snapshot has turned out to be one for a witness, which has no state machine to
+    /// persist it.
     receives_file: bool,
     /// The time from which a log without room may try again.
     tries_room_at: LocalTime,
@@ -93,7 +98,8 @@ pub(super) struct Snapshots<S> {
 struct Light {
     /// The applied index at which a follower needs a file.
     wanted_by: Option<LogIndex>,
-    /// The bytes of the entries between the newest file and the latest light snapshot, as far as this boot has seen them.
+    /// The bytes of the entries between the newest file and the latest light snapshot, as far as
+    /// this boot has seen them.
     log_bytes: u64,
 }
 
@@ -115,18 +121,29 @@ pub(super) enum News<S> {
 }
 
 impl<S: StateMachine> Snapshots<S> {
-    /// The snapshots that a boot found in the folder: those that help, and those to remove. `applied` is the last entry that the
-    /// restored state covers. `parts` are snapshots that a leader was sending. The newest one continues, but without the pieces that
-    /// may not have been synced.
-    pub fn new(config: &NodeConfig<S>, (kept, useless): (Files, Files), mut parts: Files, applied: LogIndex) -> Self {
+    /// The snapshots that a boot found in the folder: those that help, and those to remove.
+    /// `applied` is the last entry that the restored state covers. `parts` are snapshots that a
+    /// leader was sending. The newest one continues, but without the pieces that may not have been
+    /// synced.
+    pub fn new(
+        config: &NodeConfig<S>,
+        (kept, useless): (Files, Files),
+        mut parts: Files,
+        applied: LogIndex,
+    ) -> Self {
         parts.sort_unstable();
         let unsynced = config.raft.limits.append_bytes_max.saturating_mul(PARTS_PER_SYNC.into());
         let begun = parts.pop().map(|(last, bytes)| (last, bytes.saturating_sub(unsynced)));
         let parts = parts.into_iter().map(|(last, _)| part_name(last));
         let has_interval = config.raft.snapshots.entries > 0 || config.raft.snapshots.bytes > 0;
-        let light = (config.machine.has_light_snapshots() && config.machine.save(None).is_some()).then(Light::default);
+        let light = (config.machine.has_light_snapshots() && config.machine.save(None).is_some())
+            .then(Light::default);
         let has_snapshot = !kept.is_empty() || light.is_some() && applied > LogIndex(0);
-        let reserve = Reserve::new(&config.raft, has_snapshot, has_interval && config.machine.save(None).is_some());
+        let reserve = Reserve::new(
+            &config.raft,
+            has_snapshot,
+            has_interval && config.machine.save(None).is_some(),
+        );
         Self {
             schedule: Schedule::behind(config, applied),
             garbage: useless.into_iter().map(|(last, _)| file_name(last)).chain(parts).collect(),
@@ -213,12 +230,19 @@ impl<S: StateMachine> Snapshots<S> {
 
     /// Begins to write a snapshot. False if there is nothing to write.
     #[cold]
-    pub fn take(&mut self, config: &NodeConfig<S>, saving: Option<Saving<S>>, header: &SnapshotHeader) -> bool {
+    pub fn take(
+        &mut self,
+        config: &NodeConfig<S>,
+        saving: Option<Saving<S>>,
+        header: &SnapshotHeader,
+    ) -> bool {
         let last = header.last;
         if !self.may_take(last.index) {
             return true; // A leader has begun to send one meanwhile.
         }
-        self.garbage.extend(self.draft.take().filter(|draft| draft.has_file).map(|draft| part_name(draft.last)));
+        self.garbage.extend(
+            self.draft.take().filter(|draft| draft.has_file).map(|draft| part_name(draft.last)),
+        );
         let before = std::mem::replace(&mut self.schedule, Schedule::behind(config, last.index));
         match &mut self.light {
             Some(light) if saving.is_none() => {
@@ -235,11 +259,16 @@ impl<S: StateMachine> Snapshots<S> {
         }
         self.garbage.extend(self.begun.take().map(|(last, _)| part_name(last)));
         let Some(saving) = saving else { return false };
-        mutant!(config.raft, SnapshotIndexTooHigh | OldSnapshotRemovedEarly, saving = self.take_wrongly(config, saving, last));
+        mutant!(
+            config.raft,
+            SnapshotIndexTooHigh | OldSnapshotRemovedEarly,
+            saving = self.take_wrongly(config, saving, last)
+        );
         let mut bytes = Vec::new();
         put_record(&header.encode(), &mut bytes);
         let source = Source::State(Box::new(saving), bytes.into());
-        self.draft = Some(Draft { last, bytes: 0, unsynced: 0, has_file: true, step: Step::Create, source });
+        self.draft =
+            Some(Draft { last, bytes: 0, unsynced: 0, has_file: true, step: Step::Create, source });
         self.turns = Turns::default();
         true
     }
@@ -257,7 +286,8 @@ impl<S: StateMachine> Snapshots<S> {
         None
     }
 
-    /// Answers the requests that a durable state up to `last` satisfies. Another snapshot follows for the others.
+    /// Answers the requests that a durable state up to `last` satisfies. Another snapshot follows
+    /// for the others.
     pub fn answer(&mut self, last: LogIndex, out: &mut Effects<Node<S>>) {
         for to in self.take_asked(last) {
             out.push(Effect::Reply { to, reply: Reply::SnapshotTaken { index: last } });
@@ -289,11 +319,15 @@ impl<S: StateMachine> Snapshots<S> {
         }
     }
 
-    /// Takes a part of the leader's snapshot. [`Self::take_answer`] has the answer if the leader shall continue.
+    /// Takes a part of the leader's snapshot. [`Self::take_answer`] has the answer if the leader
+    /// shall continue.
     #[cold]
     pub fn receive(&mut self, asked: &Envelope, part: SnapshotPart) {
         let is_same = self.draft.as_ref().is_some_and(|draft| {
-            draft.last == part.last && matches!(&draft.source, Source::Leader(known) if known.file_bytes == part.file_bytes)
+            draft.last == part.last
+                && matches!(
+                    &draft.source, Source::Leader(known) if known.file_bytes == part.file_bytes
+                )
         });
         if !is_same {
             // One file is written at a time. The leader sends the part again.
@@ -310,13 +344,19 @@ impl<S: StateMachine> Snapshots<S> {
     fn begin_to_receive(&mut self, asked: &Envelope, part: &SnapshotPart) {
         let last = part.last;
         let old = self.draft.take().filter(|draft| draft.has_file).map(|draft| draft.last);
-        let begun = self.begun.take_if(|(begun, bytes)| *begun == last && *bytes > 0 && *bytes < part.file_bytes);
+        let begun = self
+            .begun
+            .take_if(|(begun, bytes)| *begun == last && *bytes > 0 && *bytes < part.file_bytes);
         let old = old.or(self.begun.take().map(|(last, _)| last));
         self.garbage.extend(old.map(part_name).into_iter().chain(self.reserve.release()));
         let has_file = !self.has_streams || self.receives_file || begun.is_some();
-        let (bytes, step) =
-            begun.map_or((0, if has_file { Step::Create } else { Step::Write }), |(_, bytes)| (bytes, Step::Write));
-        let source = Source::Leader(Box::new(Arriving::begin(*asked, part, bytes, self.room_bytes).skipping(!has_file)));
+        let (bytes, step) = begun
+            .map_or((0, if has_file { Step::Create } else { Step::Write }), |(_, bytes)| {
+                (bytes, Step::Write)
+            });
+        let source = Source::Leader(Box::new(
+            Arriving::begin(*asked, part, bytes, self.room_bytes).skipping(!has_file),
+        ));
         self.draft = Some(Draft { last, bytes, unsynced: 0, has_file, step, source });
     }
 
@@ -325,14 +365,21 @@ impl<S: StateMachine> Snapshots<S> {
         if self.answer.is_some() {
             return self.answer.take();
         }
-        let Some(Draft { last, source: Source::Leader(arriving), .. }) = &mut self.draft else { return None };
-        arriving.take_answer().map(|offset| SnapshotInput::Written { asked: arriving.asked, last: *last, offset })
+        let Some(Draft { last, source: Source::Leader(arriving), .. }) = &mut self.draft else {
+            return None;
+        };
+        arriving.take_answer().map(|offset| SnapshotInput::Written {
+            asked: arriving.asked,
+            last: *last,
+            offset,
+        })
     }
 
     /// Sets more room aside if the log has grown. A snapshot in flight uses that room.
     #[inline]
     pub fn follow_log(&mut self, log: &LogView, store: &Wal) {
-        let newest = self.kept.newest().map_or((LogIndex(0), 0), |(last, bytes)| (last.index, bytes));
+        let newest =
+            self.kept.newest().map_or((LogIndex(0), 0), |(last, bytes)| (last.index, bytes));
         // A light snapshot needs no room, and its cost does not grow with the state.
         let newest = if self.is_light() { (self.schedule.latest(), 0) } else { newest };
         if self.is_proportional {
@@ -349,14 +396,18 @@ impl<S: StateMachine> Snapshots<S> {
         self.reserve.room()
     }
 
-    /// Returns whether the room is being tried, or is about to be. A file that was refused may keep all room until it is removed.
+    /// Returns whether the room is being tried, or is about to be. A file that was refused may keep
+    /// all room until it is removed.
     pub fn is_trying_room(&self) -> bool {
-        self.reserve.is_wanted() && self.draft.is_none() || !self.garbage.is_empty() || self.removes && self.writing.is_some()
+        self.reserve.is_wanted() && self.draft.is_none()
+            || !self.garbage.is_empty()
+            || self.removes && self.writing.is_some()
     }
 
     /// Returns whether this node writes a snapshot of its own state.
     pub const fn is_taking(&self) -> bool {
-        matches!(self.draft, Some(Draft { source: Source::State(..), .. })) || self.streams.counting().is_some()
+        matches!(self.draft, Some(Draft { source: Source::State(..), .. }))
+            || self.streams.counting().is_some()
     }
 
     /// Returns whether an operation is one of a snapshot.
@@ -378,8 +429,9 @@ impl<S: StateMachine> Snapshots<S> {
         {
             self.writing = Some(store.start_background_op(as_written(what), out));
         }
-        self.sending
-            .read_next(&mut self.streams, config.raft.limits.append_bytes_max, |read| store.start_background_op(read, out));
+        self.sending.read_next(&mut self.streams, config.raft.limits.append_bytes_max, |read| {
+            store.start_background_op(read, out)
+        });
     }
 
     /// Returns whether [`Self::work`] may have something to start.
@@ -401,7 +453,8 @@ impl<S: StateMachine> Snapshots<S> {
         let draft = self.draft.as_mut().filter(|draft| matches!(draft.step, Step::Write))?;
         match &mut draft.source {
             Source::State(saving, begun) => {
-                let piece = self.turns.next_piece(self.pieces.len(), store.in_flight(), store.end())?;
+                let piece =
+                    self.turns.next_piece(self.pieces.len(), store.in_flight(), store.end())?;
                 let (bytes, is_last) = piece_of_state(saving, begun, piece.len);
                 Some(draft.write(bytes, is_last, piece.must_sync))
             }
@@ -421,7 +474,10 @@ impl<S: StateMachine> Snapshots<S> {
             return Some(DiskOp::Remove { file });
         }
         let Some(draft) = self.draft.as_mut() else {
-            return self.reserve.next().or_else(|| self.streams.counting().map(|_| stream::pause()));
+            return self
+                .reserve
+                .next()
+                .or_else(|| self.streams.counting().map(|_| stream::pause()));
         };
         let file = draft.file();
         match &mut draft.step {
@@ -459,7 +515,9 @@ impl<S: StateMachine> Snapshots<S> {
 
     fn piece_written(&mut self, config: &NodeConfig<S>, is_ok: bool) -> Option<News<S>> {
         let draft = self.draft.as_mut()?;
-        if !is_ok && draft.has_file || matches!(&draft.source, Source::State(saving, _) if saving.has_failed()) {
+        if !is_ok && draft.has_file
+            || matches!(&draft.source, Source::State(saving, _) if saving.has_failed())
+        {
             return Some(self.give_up());
         }
         let Source::Leader(arriving) = &mut draft.source else { return None };
@@ -476,13 +534,18 @@ impl<S: StateMachine> Snapshots<S> {
             let part = Some(Box::new(SnapshotPart { last, file_bytes, offset, bytes }));
             return News::Input(SnapshotInput::Read { to, part });
         }
-        let file_bytes = self.kept.undamaged().find(|(kept, _)| *kept == last).map(|(_, bytes)| bytes);
+        let file_bytes =
+            self.kept.undamaged().find(|(kept, _)| *kept == last).map(|(_, bytes)| bytes);
         let part = match (result, file_bytes) {
             (Ok(DiskReply::Bytes(bytes)), Some(file_bytes)) if !bytes.is_empty() => {
                 Some(Box::new(SnapshotPart { last, file_bytes, offset, bytes: bytes.clone() }))
             }
             // It was removed during the read, and a newer one takes its place.
-            _ if self.kept.len_of(last).is_none() && self.kept.newest().is_some_and(|(newest, _)| newest > last) => None,
+            _ if self.kept.len_of(last).is_none()
+                && self.kept.newest().is_some_and(|(newest, _)| newest > last) =>
+            {
+                None
+            }
             _ => {
                 self.want_file(LogIndex(1)); // Another snapshot must take its place.
                 return News::Unreadable(to, last);
@@ -491,7 +554,11 @@ impl<S: StateMachine> Snapshots<S> {
         News::Input(SnapshotInput::Read { to, part })
     }
 
-    fn written(&mut self, config: &NodeConfig<S>, result: &Result<DiskReply, DiskError>) -> Option<News<S>> {
+    fn written(
+        &mut self,
+        config: &NodeConfig<S>,
+        result: &Result<DiskReply, DiskError>,
+    ) -> Option<News<S>> {
         if self.removes {
             return None; // A file that could not be removed stays until the next boot.
         }
@@ -504,7 +571,9 @@ impl<S: StateMachine> Snapshots<S> {
             }
             return None;
         }
-        let Some(draft) = self.draft.as_mut() else { return self.streams.count().map(News::Counted) };
+        let Some(draft) = self.draft.as_mut() else {
+            return self.streams.count().map(News::Counted);
+        };
         let Ok(reply) = result else { return Some(self.give_up()) };
         match &mut draft.step {
             Step::Create => draft.step = Step::Write,
@@ -533,7 +602,11 @@ impl<S: StateMachine> Snapshots<S> {
     }
 
     /// Ends the draft: it is durable, and a state machine was restored from it.
-    fn restored(&mut self, config: &NodeConfig<S>, (header, applier): Restored<S>) -> Option<News<S>> {
+    fn restored(
+        &mut self,
+        config: &NodeConfig<S>,
+        (header, applier): Restored<S>,
+    ) -> Option<News<S>> {
         let Source::Leader(arriving) = self.draft.take()?.source else { return None };
         // A damaged snapshot may be newer, and would be retained in the place of this one.
         self.garbage.extend(self.kept.take_damaged_after(header.last).into_iter().map(file_name));
@@ -558,8 +631,13 @@ impl<S: StateMachine> Snapshots<S> {
         }
         // An earlier snapshot of the same state stays whole.
         let is_kept = self.kept.len_of(draft.last).is_some();
-        self.garbage
-            .extend((!is_kept).then(|| file_name(draft.last)).into_iter().chain([draft.file()]).filter(|_| draft.has_file));
+        self.garbage.extend(
+            (!is_kept)
+                .then(|| file_name(draft.last))
+                .into_iter()
+                .chain([draft.file()])
+                .filter(|_| draft.has_file),
+        );
         if self.kept.count() == 0 {
             self.reserve.want_again()
         } else {
@@ -574,7 +652,8 @@ impl<S: StateMachine> Snapshots<S> {
         self.kept.count() > retained as usize
     }
 
-    /// Returns whether the newest snapshot is being read for the first time, so that it may still turn out damaged.
+    /// Returns whether the newest snapshot is being read for the first time, so that it may still
+    /// turn out damaged.
     pub const fn is_restoring(&self) -> bool {
         matches!(&self.draft, Some(Draft { step: Step::Restore(_), .. }))
     }
@@ -586,15 +665,25 @@ impl<S: StateMachine> Snapshots<S> {
 
     /// Checks that no snapshot is forgotten, and no whole one is about to be removed.
     pub fn audit(&self, config: &NodeConfig<S>, applied: LogIndex) -> Result<(), String> {
-        let latest = due_after(config, self.kept.newest().map_or(applied, |(last, _)| last.index.max(applied)));
+        let latest = due_after(
+            config,
+            self.kept.newest().map_or(applied, |(last, _)| last.index.max(applied)),
+        );
         let may_wait = self.schedule.bytes_min > 0 || config.machine.save(None).is_none();
-        ensure!(self.schedule.is_due(latest) || may_wait, "found no snapshot due by index {latest}");
+        ensure!(
+            self.schedule.is_due(latest) || may_wait,
+            "found no snapshot due by index {latest}"
+        );
         ensure!(
             self.asked.is_empty() || self.is_taking() || self.schedule.is_due(applied),
             "found a request for a snapshot, and none due"
         );
-        let is_kept = |file: &FileName| parse_name(file).is_some_and(|last| self.kept.len_of(last).is_some());
-        ensure!(!self.garbage.iter().any(is_kept), "found a snapshot that is both kept and about to be removed");
+        let is_kept =
+            |file: &FileName| parse_name(file).is_some_and(|last| self.kept.len_of(last).is_some());
+        ensure!(
+            !self.garbage.iter().any(is_kept),
+            "found a snapshot that is both kept and about to be removed"
+        );
         match &self.draft {
             Some(Draft { source: Source::Leader(arriving), .. }) => arriving.audit(self.room_bytes),
             _ => Ok(()),
@@ -603,7 +692,10 @@ impl<S: StateMachine> Snapshots<S> {
 
     /// Checks that each operation that is due has begun, and no more than are allowed.
     pub fn audit_operations(&self) -> Result<(), String> {
-        let is_due = self.draft.as_ref().is_some_and(|draft| !matches!(draft.step, Step::Write | Step::Persist));
+        let is_due = self
+            .draft
+            .as_ref()
+            .is_some_and(|draft| !matches!(draft.step, Step::Write | Step::Persist));
         ensure!(self.is_writing() || !is_due, "found a snapshot whose next step has not begun");
         ensure!(!self.sending.is_due(), "found a part that is wanted, and none being read");
         ensure!(
@@ -614,11 +706,12 @@ impl<S: StateMachine> Snapshots<S> {
         Ok(())
     }
 
-    /// Removes old snapshots, except those that are needed. The newest `count` stay. Only those up to `settled` are
-    /// counted, because the log that a crash leaves may not fit the others.
+    /// Removes old snapshots, except those that are needed. The newest `count` stay. Only those up
+    /// to `settled` are counted, because the log that a crash leaves may not fit the others.
     pub fn retain(&mut self, count: usize, settled: LogIndex, is_needed: impl Fn(LogId) -> bool) {
         let old = self.kept.count_up_to(settled).saturating_sub(count);
-        let gone = self.kept.take_useless(old, |last, _| !is_needed(last) && !self.backups.holds(last));
+        let gone =
+            self.kept.take_useless(old, |last, _| !is_needed(last) && !self.backups.holds(last));
         if !gone.is_empty() {
             self.reserve.want(); // The disk may have refused it beside these.
         }
@@ -643,7 +736,8 @@ impl<S: StateMachine> Snapshots<S> {
         }
     }
 
-    /// Gives the reserve to a log without room, and lets that try again now and then. The state machine frees room without it.
+    /// Gives the reserve to a log without room, and lets that try again now and then. The state
+    /// machine frees room without it.
     pub fn help_log(&mut self, now: LocalTime, store: &mut Wal) {
         if self.has_streams && now >= self.tries_room_at && store.try_room() {
             self.tries_room_at = now.plus_ns(ROOM_PAUSE_NS);
@@ -651,17 +745,28 @@ impl<S: StateMachine> Snapshots<S> {
         }
     }
 
-    /// Ends a leader's snapshot without a file, if all its parts are in the new state machine. That one persists them, and so replaces
-    /// the files of the old one. The node must take it over in the same step, and no job may have the old one.
-    pub fn persist_received(&mut self, config: &NodeConfig<S>, old: &Applier<S>, follows: bool) -> Option<News<S>> {
+    /// Ends a leader's snapshot without a file, if all its parts are in the new state machine. That
+    /// one persists them, and so replaces the files of the old one. The node must take it over in
+    /// the same step, and no job may have the old one.
+    pub fn persist_received(
+        &mut self,
+        config: &NodeConfig<S>,
+        old: &Applier<S>,
+        follows: bool,
+    ) -> Option<News<S>> {
         let is_idle = !self.is_writing();
-        let Draft { step: Step::Persist, source: Source::Leader(arriving), .. } = self.draft.as_mut().filter(|_| is_idle)? else {
+        let Draft { step: Step::Persist, source: Source::Leader(arriving), .. } =
+            self.draft.as_mut().filter(|_| is_idle)?
+        else {
             return None;
         };
-        let Some((header, mut new)) = arriving.take_restored().filter(|_| follows) else { return Some(self.give_up()) };
+        let Some((header, mut new)) = arriving.take_restored().filter(|_| follows) else {
+            return Some(self.give_up());
+        };
         self.receives_file = new.witness().is_some();
         if self.receives_file
-            || new.applied() > old.applied() && !super::persisted::begin(&mut new, header.clone(), false).is_light
+            || new.applied() > old.applied()
+                && !super::persisted::begin(&mut new, header.clone(), false).is_light
         {
             return Some(self.give_up());
         }
@@ -677,7 +782,8 @@ impl<S: StateMachine> Snapshots<S> {
 
     /// The last entry of the newest file or stream, if the node takes light snapshots.
     pub fn newest_beside_light(&self) -> Option<LogId> {
-        self.is_light().then(|| self.kept.newest().max(self.streams.ready().next()).unwrap_or_default().0)
+        self.is_light()
+            .then(|| self.kept.newest().max(self.streams.ready().next()).unwrap_or_default().0)
     }
 
     /// Returns whether a snapshot has a file that is not known to be damaged.
@@ -688,10 +794,13 @@ impl<S: StateMachine> Snapshots<S> {
     /// Lets a snapshot with a file be taken once this index is applied.
     #[cold]
     pub fn want_file(&mut self, covering: LogIndex) {
-        let is_in_flight = self.is_taking() && self.in_flight().is_some_and(|work| work.last.index >= covering);
+        let is_in_flight =
+            self.is_taking() && self.in_flight().is_some_and(|work| work.last.index >= covering);
         match &mut self.light {
             Some(_) if is_in_flight => return,
-            Some(light) => light.wanted_by = Some(light.wanted_by.map_or(covering, |by| by.min(covering))),
+            Some(light) => {
+                light.wanted_by = Some(light.wanted_by.map_or(covering, |by| by.min(covering)))
+            }
             None => {}
         }
         self.schedule.take_by(covering);
@@ -699,22 +808,33 @@ impl<S: StateMachine> Snapshots<S> {
 
     /// Returns whether somebody waits for a file of the state at this index.
     pub fn needs_file(&self, applied: LogIndex) -> bool {
-        !self.asked.is_empty() || self.light.as_ref().is_none_or(|light| light.wanted_by.is_some_and(|by| by <= applied))
+        !self.asked.is_empty()
+            || self
+                .light
+                .as_ref()
+                .is_none_or(|light| light.wanted_by.is_some_and(|by| by <= applied))
     }
 
     /// Takes out a certain follower that needs a part of a snapshot that cannot be sent.
     pub fn take_wanted_in_vain(&mut self, is_meant: impl Fn(NodeId) -> bool) -> Option<NodeId> {
-        let continues = |last, offset| offset > 0 && self.streams.ready().any(|(stream, _)| stream == last);
-        let place =
-            self.sending.place_of(|part| is_meant(part.to) && !self.can_send(part.last) && !continues(part.last, part.offset))?;
+        let continues =
+            |last, offset| offset > 0 && self.streams.ready().any(|(stream, _)| stream == last);
+        let place = self.sending.place_of(|part| {
+            is_meant(part.to) && !self.can_send(part.last) && !continues(part.last, part.offset)
+        })?;
         self.sending.take(place).map(|part| part.to)
     }
 
-    /// Removes the files that help nobody any more. Each stays for as many bytes of entries as it has, so that a backup can read it,
-    /// unless backups read streams.
+    /// Removes the files that help nobody any more. Each stays for as many bytes of entries as it
+    /// has, so that a backup can read it, unless backups read streams.
     pub fn remove_stale(&mut self, helps: impl Fn(LogId) -> bool) {
-        let log_bytes = if self.has_streams { u64::MAX } else { self.light.as_ref().map_or(0, |light| light.log_bytes) };
-        let is_stale = |last, bytes| bytes <= log_bytes && !helps(last) && !self.backups.holds(last);
+        let log_bytes = if self.has_streams {
+            u64::MAX
+        } else {
+            self.light.as_ref().map_or(0, |light| light.log_bytes)
+        };
+        let is_stale =
+            |last, bytes| bytes <= log_bytes && !helps(last) && !self.backups.holds(last);
         let stale = self.kept.take_useless(self.kept.count(), is_stale);
         self.garbage.extend(stale.into_iter().map(file_name));
     }

@@ -1,9 +1,12 @@
-//! Snapshots without a file. Followers and backups read their bytes from a view of the state machine.
+//! Snapshots without a file. Followers and backups read their bytes from a view of the state
+//! machine.
 //!
-//! The bytes are those that a file would have. Followers must know their number first, so the view is read once to count them.
+//! The bytes are those that a file would have. Followers must know their number first, so the view
+//! is read once to count them.
 //!
-//! Each read of a view is a [`Step`]. The node starts a disk operation without effect for it, and takes the step when that has ended.
-//! A driver takes the step before, on another thread, so that consensus does not wait for the state machine's disk.
+//! Each read of a view is a [`Step`]. The node starts a disk operation without effect for it, and
+//! takes the step when that has ended. A driver takes the step before, on another thread, so that
+//! consensus does not wait for the state machine's disk.
 //!
 //! Not here: the moment at which one is needed ([`super::light`]).
 
@@ -80,11 +83,15 @@ pub(crate) struct Step {
 
 type SharedReader = Arc<Mutex<dyn FnMut(u64, u64) -> Option<Bytes> + Send>>;
 
-/// A shared reader hides its type, because a node must stay `Sync` for a state machine that is not `Send`.
+/// A shared reader hides its type, because a node must stay `Sync` for a state machine that is not
+/// `Send`.
 #[derive(Clone)]
 enum Held<S> {
     Own(Box<Reader<S>>),
-    #[cfg_attr(not(feature = "driver"), expect(dead_code, reason = "only a driver has other threads"))]
+    #[cfg_attr(
+        not(feature = "driver"),
+        expect(dead_code, reason = "only a driver has other threads")
+    )]
     Shared(SharedReader),
 }
 
@@ -113,7 +120,13 @@ impl<S: StateMachine> Streams<S> {
         let mut first = Vec::new();
         put_record(&header.encode(), &mut first);
         let (end, first) = (first.len() as u64, Bytes::from(first));
-        let reader = Reader { places: vec![(end, saving.next.clone())], saving, record: first.clone(), first, end };
+        let reader = Reader {
+            places: vec![(end, saving.next.clone())],
+            saving,
+            record: first.clone(),
+            first,
+            end,
+        };
         self.count_on(Stream {
             last: header.last,
             reader: Held::Own(reader.into()),
@@ -135,10 +148,15 @@ impl<S: StateMachine> Streams<S> {
 
     /// The last entry of the stream that is being counted, its bytes so far, and its next step.
     pub const fn counting(&self) -> Option<(LogId, u64, &Arc<Step>)> {
-        if let Some((stream, step)) = &self.counting { Some((stream.last, stream.bytes, step)) } else { None }
+        if let Some((stream, step)) = &self.counting {
+            Some((stream.last, stream.bytes, step))
+        } else {
+            None
+        }
     }
 
-    /// Takes that step. At the end it returns the stream's last entry, or an error if the state machine has refused a part.
+    /// Takes that step. At the end it returns the stream's last entry, or an error if the state
+    /// machine has refused a part.
     pub fn count(&mut self) -> Option<Result<LogId, ()>> {
         let (mut stream, step) = self.counting.take()?;
         let Some(bytes) = stream.take(&step) else { return Some(Err(())) };
@@ -162,7 +180,9 @@ impl<S: StateMachine> Streams<S> {
 
     /// Offers a stream no more, and rests by its length. Returns false if there is no such stream.
     pub fn withdraw(&mut self, last: LogId, now: LocalTime) -> bool {
-        let Some(stream) = self.ready.iter_mut().find(|stream| stream.last == last) else { return false };
+        let Some(stream) = self.ready.iter_mut().find(|stream| stream.last == last) else {
+            return false;
+        };
         (stream.is_on_offer, stream.stays_ns) = (false, DONE_NS);
         self.rests_until = now.plus_ns(REST_NS.max(stream.bytes.saturating_mul(REST_NS_PER_BYTE)));
         true
@@ -171,7 +191,8 @@ impl<S: StateMachine> Streams<S> {
     /// The step that reads some bytes of a stream, and the stream's length.
     pub fn read(&mut self, last: LogId, offset: u64, len: u64) -> Option<(Arc<Step>, u64)> {
         let stream = self.ready.iter_mut().find(|stream| stream.last == last)?;
-        (stream.used_at, stream.stays_ns) = (None, if offset.saturating_add(len) < stream.bytes { IDLE_NS } else { DONE_NS });
+        (stream.used_at, stream.stays_ns) =
+            (None, if offset.saturating_add(len) < stream.bytes { IDLE_NS } else { DONE_NS });
         Some((stream.step(offset, len), stream.bytes))
     }
 
@@ -186,12 +207,21 @@ impl<S: StateMachine> Streams<S> {
     where
         S: Send + 'static,
     {
-        let counted = self.counting.as_mut().filter(|(_, next)| Arc::ptr_eq(next, &step)).map(|(stream, _)| stream);
-        let held = &mut counted.or_else(|| self.ready.iter_mut().find(|stream| stream.last == step.last))?.reader;
-        let shared: SharedReader = match std::mem::replace(held, Held::Shared(Arc::new(Mutex::new(|_, _| None)))) {
-            Held::Own(mut reader) => Arc::new(Mutex::new(move |offset, len| reader.read(offset, len))),
-            Held::Shared(shared) => shared,
-        };
+        let counted = self
+            .counting
+            .as_mut()
+            .filter(|(_, next)| Arc::ptr_eq(next, &step))
+            .map(|(stream, _)| stream);
+        let held = &mut counted
+            .or_else(|| self.ready.iter_mut().find(|stream| stream.last == step.last))?
+            .reader;
+        let shared: SharedReader =
+            match std::mem::replace(held, Held::Shared(Arc::new(Mutex::new(|_, _| None)))) {
+                Held::Own(mut reader) => {
+                    Arc::new(Mutex::new(move |offset, len| reader.read(offset, len)))
+                }
+                Held::Shared(shared) => shared,
+            };
         *held = Held::Shared(Arc::clone(&shared));
         Some(move || step.result.get_or_init(|| shared.lock().ok()?(step.offset, step.len)).clone())
     }
@@ -228,7 +258,8 @@ impl<S: StateMachine> Stream<S> {
         Arc::new(Step { last: self.last, offset, len, result: OnceLock::new() })
     }
 
-    /// Reads, unless a driver has. The bytes are fewer at the end, and `None` if the state machine refuses a part or has panicked.
+    /// Reads, unless a driver has. The bytes are fewer at the end, and `None` if the state machine
+    /// refuses a part or has panicked.
     fn take(&mut self, step: &Step) -> Option<Bytes> {
         let read = || match &mut self.reader {
             Held::Own(reader) => reader.read(step.offset, step.len),
@@ -250,8 +281,12 @@ impl<S: StateMachine> Reader<S> {
     }
 
     fn read(&mut self, mut offset: u64, len: u64) -> Option<Bytes> {
-        let (place, next) = &self.places[self.places.partition_point(|(place, _)| *place <= offset).max(1) - 1];
-        if offset < self.end - self.record.len() as u64 || *place > self.end || self.saving.has_failed() {
+        let (place, next) =
+            &self.places[self.places.partition_point(|(place, _)| *place <= offset).max(1) - 1];
+        if offset < self.end - self.record.len() as u64
+            || *place > self.end
+            || self.saving.has_failed()
+        {
             self.record = if offset < *place { self.first.clone() } else { Bytes::new() };
             (self.end, self.saving.next) = (*place, next.clone());
         }
@@ -259,7 +294,10 @@ impl<S: StateMachine> Reader<S> {
         while offset < goal && (offset < self.end || self.advance().is_some()) {
             let (begin, stop) = (self.end - self.record.len() as u64, goal.min(self.end));
             if offset < stop {
-                bytes.extend_from_slice(&self.record[usize::try_from(offset - begin).ok()?..usize::try_from(stop - begin).ok()?]);
+                bytes.extend_from_slice(
+                    &self.record[usize::try_from(offset - begin).ok()?
+                        ..usize::try_from(stop - begin).ok()?],
+                );
                 offset = stop;
             }
         }

@@ -5,8 +5,9 @@
 //!  the log at rest:   long piece | long piece | ..          the snapshot is as fast as the disk
 //! ```
 //!
-//! A piece waits for the batch that is being written, and not for the one after it. A long batch is followed by a piece of its length.
-//! So the snapshot continues under any load, and the log does not outgrow it.
+//! A piece waits for the batch that is being written, and not for the one after it. A long batch is
+//! followed by a piece of its length. So the snapshot continues under any load, and the log does
+//! not outgrow it.
 //!
 //! Not here: the pieces ([`super::snapshots`]).
 
@@ -49,8 +50,14 @@ pub(super) struct Turns {
 
 impl Turns {
     /// The next piece, if it may be written now. `batch` is the log's write in flight.
-    pub fn next_piece(&mut self, being_written: usize, batch: Option<OpId>, log_end: u64) -> Option<Piece> {
-        let batches_bytes = self.log_end.map_or(0, |before| log_end.checked_sub(before).unwrap_or(log_end));
+    pub fn next_piece(
+        &mut self,
+        being_written: usize,
+        batch: Option<OpId>,
+        log_end: u64,
+    ) -> Option<Piece> {
+        let batches_bytes =
+            self.log_end.map_or(0, |before| log_end.checked_sub(before).unwrap_or(log_end));
         if batch.is_some() || batches_bytes > 0 {
             self.calm = 0;
         }
@@ -61,7 +68,11 @@ impl Turns {
             return None;
         }
         (self.batch, self.log_end, self.calm) = (None, Some(log_end), self.calm.saturating_add(1));
-        let len = if is_at_rest { LONG } else { batches_bytes.next_multiple_of(SHORT).clamp(SHORT, BATCH_BYTES) };
+        let len = if is_at_rest {
+            LONG
+        } else {
+            batches_bytes.next_multiple_of(SHORT).clamp(SHORT, BATCH_BYTES)
+        };
         let must_sync = !is_at_rest || self.calm.is_multiple_of(PIECES_PER_SYNC);
         Some(Piece { len: usize::try_from(len).unwrap_or(usize::MAX), must_sync })
     }
@@ -81,7 +92,11 @@ mod tests {
         let short = Some(Piece { len: 64 << 10, must_sync: true });
         assert_eq!(turns.next_piece(0, op(1), 512), None);
         assert_eq!(turns.next_piece(0, op(1), 512), None);
-        assert_eq!(turns.next_piece(0, op(2), 1_024), short, "it goes on although the log is never at rest");
+        assert_eq!(
+            turns.next_piece(0, op(2), 1_024),
+            short,
+            "it goes on although the log is never at rest"
+        );
         assert_eq!(turns.next_piece(1, None, 1_024), None, "one piece at a time");
         assert_eq!(turns.next_piece(0, op(2), 1_024), None);
         assert_eq!(turns.next_piece(0, None, 1_024), short);
@@ -101,7 +116,10 @@ mod tests {
     fn pieces_are_long_while_the_log_is_at_rest() {
         let mut turns = Turns::default();
         for _ in 0..CALM {
-            assert_eq!(turns.next_piece(0, None, 0), Some(Piece { len: 64 << 10, must_sync: true }));
+            assert_eq!(
+                turns.next_piece(0, None, 0),
+                Some(Piece { len: 64 << 10, must_sync: true })
+            );
         }
         let long = Some(Piece { len: 1 << 20, must_sync: false });
         assert_eq!((turns.next_piece(0, None, 0), turns.next_piece(1, None, 0)), (long, long));

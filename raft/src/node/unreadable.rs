@@ -1,7 +1,7 @@
 //! A node that has started without its state, because it could not read its snapshots.
 //!
-//! A leader's snapshot normally helps. But all members may have met read errors, and none of them campaigns. So the node reads its
-//! own snapshots again, one at each election timeout.
+//! A leader's snapshot normally helps. But all members may have met read errors, and none of them
+//! campaigns. So the node reads its own snapshots again, one at each election timeout.
 //! Not here: the first attempts ([`super::booting`]), a leader's snapshot ([`super::receiving`]).
 
 use std::collections::VecDeque;
@@ -35,7 +35,10 @@ impl<S> Unreadable<S> {
 impl<S: StateMachine> Running<S> {
     /// Returns whether an operation is such a read.
     pub(super) fn rereads_with(&self, op: OpId) -> bool {
-        self.unreadable.as_ref().and_then(|unreadable| unreadable.reading.as_ref()).is_some_and(|(read, _)| *read == op)
+        self.unreadable
+            .as_ref()
+            .and_then(|unreadable| unreadable.reading.as_ref())
+            .is_some_and(|(read, _)| *read == op)
     }
 }
 
@@ -44,7 +47,8 @@ impl<S: StateMachine> Node<S> {
     #[inline]
     pub(super) fn reread_snapshot(&mut self, out: &mut Effects<Self>) {
         if let NodePhase::Running(running) = &mut self.phase
-            && let Some(Unreadable { snapshots, reading: reading @ None }) = running.unreadable.as_deref_mut()
+            && let Some(Unreadable { snapshots, reading: reading @ None }) =
+                running.unreadable.as_deref_mut()
             && running.core.lacks_state()
         {
             let restore = Restore::begin(snapshots[0]);
@@ -55,10 +59,19 @@ impl<S: StateMachine> Node<S> {
 
     /// Handles the completion of such a read. A bad one ends the attempt.
     #[cold]
-    pub(super) fn reread_done(&mut self, now: LocalTime, result: &Result<DiskReply, DiskError>, out: &mut Effects<Self>) {
+    pub(super) fn reread_done(
+        &mut self,
+        now: LocalTime,
+        result: &Result<DiskReply, DiskError>,
+        out: &mut Effects<Self>,
+    ) {
         let NodePhase::Running(running) = &mut self.phase else { return };
-        let Running { core, snapshots, unreadable: Some(unreadable), .. } = &mut **running else { return };
-        let (Some((_, mut restore)), Ok(reply)) = (unreadable.reading.take(), result) else { return };
+        let Running { core, snapshots, unreadable: Some(unreadable), .. } = &mut **running else {
+            return;
+        };
+        let (Some((_, mut restore)), Ok(reply)) = (unreadable.reading.take(), result) else {
+            return;
+        };
 
         // A leader may have sent its snapshot meanwhile.
         let last = restore.last();
@@ -67,12 +80,20 @@ impl<S: StateMachine> Node<S> {
         }
         match restore.take(&self.config, reply) {
             Ok(Some(restored)) => self.continue_from(now, restored, out),
-            Ok(None) => unreadable.reading = Some((self.store.start_background_op(restore.next_read(), out), restore)),
+            Ok(None) => {
+                unreadable.reading =
+                    Some((self.store.start_background_op(restore.next_read(), out), restore))
+            }
             Err(_) => {}
         }
     }
 
-    fn continue_from(&mut self, now: LocalTime, (header, applier): Restored<S>, out: &mut Effects<Self>) {
+    fn continue_from(
+        &mut self,
+        now: LocalTime,
+        (header, applier): Restored<S>,
+        out: &mut Effects<Self>,
+    ) {
         let NodePhase::Running(running) = &mut self.phase else { return };
         running.snapshots.kept.note_whole(header.last);
         running.snapshots.schedule = Schedule::behind(&self.config, header.last.index);

@@ -1,4 +1,5 @@
-//! Clients that wait for an answer: to a proposal, to a forwarded command, or to a query that needs a newer state.
+//! Clients that wait for an answer: to a proposal, to a forwarded command, or to a query that needs
+//! a newer state.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -14,13 +15,15 @@ pub(super) struct Waiting {
     proposals: VecDeque<(LogId, RequestId)>,
     /// Queries that are not confirmed yet.
     queries: BTreeMap<RequestId, Bytes>,
-    /// Confirmed queries that wait for an index to be applied. Indexes never fall within one leadership.
+    /// Confirmed queries that wait for an index to be applied. Indexes never fall within one
+    /// leadership.
     confirmed: VecDeque<(LogIndex, RequestId, Bytes)>,
     /// How many of them were confirmed in a leadership that is over.
     outlived: usize,
     /// Commands of the present input that may be forwarded, in order.
     offered: VecDeque<(LocalTime, SessionId, u64, RequestId)>,
-    /// Forwarded commands by the numbers that identify them in the log. A command that was requested twice is there twice.
+    /// Forwarded commands by the numbers that identify them in the log. A command that was
+    /// requested twice is there twice.
     forwards: BTreeSet<(SessionId, u64, RequestId)>,
     /// The same commands in the order of their arrival, with the time. Some are already settled.
     forwarded: VecDeque<(LocalTime, SessionId, u64, RequestId)>,
@@ -46,8 +49,8 @@ impl Waiting {
         self.offered.push_back((now, session, sequence, ticket));
     }
 
-    /// Notes that a command was forwarded. Commands that were offered before it were not forwarded and never will be,
-    /// so they are dropped.
+    /// Notes that a command was forwarded. Commands that were offered before it were not forwarded
+    /// and never will be, so they are dropped.
     pub fn add_forward(&mut self, ticket: RequestId) {
         while let Some((at, session, sequence, offered)) = self.offered.pop_front() {
             if offered == ticket {
@@ -70,7 +73,8 @@ impl Waiting {
 
     /// Takes out a client that waits for this forwarded command.
     pub fn take_forward(&mut self, session: SessionId, sequence: u64) -> Option<RequestId> {
-        let of_command = (session, sequence, RequestId(0))..=(session, sequence, RequestId(u64::MAX));
+        let of_command =
+            (session, sequence, RequestId(0))..=(session, sequence, RequestId(u64::MAX));
         let found = *self.forwards.range(of_command).next()?;
         self.forwards.remove(&found);
         Some(found.2)
@@ -78,7 +82,9 @@ impl Waiting {
 
     /// Takes out a client whose command was forwarded so long ago that it may be lost.
     pub fn take_forward_before(&mut self, now: LocalTime, span_ns: u64) -> Option<RequestId> {
-        while let Some((_, session, sequence, ticket)) = self.forwarded.pop_front_if(|(at, ..)| !at.is_within_ns(span_ns, now)) {
+        while let Some((_, session, sequence, ticket)) =
+            self.forwarded.pop_front_if(|(at, ..)| !at.is_within_ns(span_ns, now))
+        {
             if self.forwards.remove(&(session, sequence, ticket)) {
                 return Some(ticket);
             }
@@ -126,8 +132,9 @@ impl Waiting {
         self.outlived = self.confirmed.len();
     }
 
-    /// Takes out a query that was confirmed but not answered, after the end of a leadership. Its index may then be
-    /// truncated, and queries that this node confirms in a later leadership would wait behind it.
+    /// Takes out a query that was confirmed but not answered, after the end of a leadership. Its
+    /// index may then be truncated, and queries that this node confirms in a later leadership would
+    /// wait behind it.
     pub fn take_outlived(&mut self) -> Option<RequestId> {
         self.outlived = self.outlived.checked_sub(1)?;
         self.confirmed.pop_front().map(|(_, ticket, _)| ticket)
@@ -160,15 +167,19 @@ mod tests {
         waiting.withdraw_offers();
         assert_eq!(waiting.forwards(), 3);
         assert_eq!(waiting.take_forward(session, 7), Some(RequestId(1)));
-        assert_eq!(waiting.take_forward_before(LocalTime(29), 10), None, "what came first is settled");
+        assert_eq!(
+            waiting.take_forward_before(LocalTime(29), 10),
+            None,
+            "what came first is settled"
+        );
         assert_eq!(waiting.take_forward_before(LocalTime(30), 10), Some(RequestId(2)));
         assert_eq!(waiting.take_forward(session, 7), None);
         assert_eq!(waiting.take_forward_before(LocalTime(40), 10), Some(RequestId(4)));
         assert_eq!((waiting.take_forward_before(LocalTime(99), 10), waiting.forwards()), (None, 0));
     }
 
-    /// The first query is confirmed at index 9, which is then truncated. A later leadership of the node confirms the
-    /// second at 5.
+    /// The first query is confirmed at index 9, which is then truncated. A later leadership of the
+    /// node confirms the second at 5.
     #[test]
     fn no_query_waits_behind_one_of_a_leadership_that_is_over() {
         let mut waiting = Waiting::default();

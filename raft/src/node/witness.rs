@@ -1,7 +1,8 @@
 //! A node that keeps no state machine, and the snapshots that such members get.
 //!
-//! The log says which members are witnesses. A node that becomes one drops its state. It cannot get it back, so it halts if it
-//! is to join as another kind of member later: it would vote for entries whose effect is lost.
+//! The log says which members are witnesses. A node that becomes one drops its state. It cannot get
+//! it back, so it halts if it is to join as another kind of member later: it would vote for entries
+//! whose effect is lost.
 //! Not here: what a witness does in elections ([`crate::core::witness`]).
 
 use bytes::Bytes;
@@ -22,7 +23,9 @@ impl<S: StateMachine> Running<S> {
     /// True if the members by the log and the applier differ about this node.
     #[inline]
     pub(super) fn is_other_kind(&self) -> bool {
-        self.seat.here().is_some_and(|applier| applier.witness().is_some() != self.core.is_witness())
+        self.seat
+            .here()
+            .is_some_and(|applier| applier.witness().is_some() != self.core.is_witness())
     }
 }
 
@@ -38,7 +41,12 @@ impl<S: StateMachine> Node<S> {
             // The change may still be undone until it is applied.
             None if since <= applier.applied() && !running.core.is_ahead_of_members() => {
                 // The next job stays, because its entries follow the same index.
-                *applier = Applier::of_witness(self.config.machine.fresh(), &self.config.raft.limits, applier.applied(), now);
+                *applier = Applier::of_witness(
+                    self.config.machine.fresh(),
+                    &self.config.raft.limits,
+                    applier.applied(),
+                    now,
+                );
             }
             Some(witness) if members.contains(me.node) && now > witness => {
                 self.halt(HaltReason::WitnessNeedsState, None, out);
@@ -47,12 +55,14 @@ impl<S: StateMachine> Node<S> {
         }
     }
 
-    /// Sends the witnesses that need a snapshot one without a state. There is nothing to read for it.
+    /// Sends the witnesses that need a snapshot one without a state. There is nothing to read for
+    /// it.
     pub(super) fn feed_witnesses(&mut self, now: LocalTime, out: &mut Effects<Self>) {
         let NodePhase::Running(running) = &mut self.phase else { return };
         let Running { core, outbox, waiting, snapshots, .. } = &mut **running;
         // Each part may make the core ask for the next one.
-        while let Some(place) = snapshots.sending.place_of(|part| core.membership().is_witness(part.to))
+        while let Some(place) =
+            snapshots.sending.place_of(|part| core.membership().is_witness(part.to))
             && let Some(Wanted { to, last, offset }) = snapshots.sending.take(place)
         {
             let part = part_for_witness(&self.config.raft, core, to, last, offset).map(Box::new);
@@ -63,9 +73,18 @@ impl<S: StateMachine> Node<S> {
 }
 
 /// A part of a snapshot for a witness; `None` if the log has another entry at this place, or none.
-fn part_for_witness(config: &Config, core: &Core, to: NodeId, last: LogId, offset: u64) -> Option<SnapshotPart> {
+fn part_for_witness(
+    config: &Config,
+    core: &Core,
+    to: NodeId,
+    last: LogId,
+    offset: u64,
+) -> Option<SnapshotPart> {
     let mut file = Vec::new();
-    put_record(&header(config, core, core.log().holds(last).then_some(last.index)?).encode(), &mut file);
+    put_record(
+        &header(config, core, core.log().holds(last).then_some(last.index)?).encode(),
+        &mut file,
+    );
     for part in parts_for_witness(last.index, core.membership().incarnation(to)) {
         put_record(&part, &mut file);
     }

@@ -1,18 +1,20 @@
-//! The library's own copy of the driver, the handle and the clients, so that a user's crate generates none.
+//! The library's own copy of the driver, the handle and the clients, so that a user's crate
+//! generates none.
 //!
-//! Generic code is generated in the crate that uses it, and the body of any `async fn` in the crate that polls it. But the compiler
-//! takes a function with `#[inline(never)]` from a dependency that has the same instance, at each level of optimisation. So every
-//! public call is a thin shell around such functions, which return boxed futures. This file uses each of them once.
-//! Other environments get their own instances, and only of the calls that they use.
+//! Generic code is generated in the crate that uses it, and the body of any `async fn` in the crate
+//! that polls it. But the compiler takes a function with `#[inline(never)]` from a dependency that
+//! has the same instance, at each level of optimisation. So every public call is a thin shell
+//! around such functions, which return boxed futures. This file uses each of them once. Other
+//! environments get their own instances, and only of the calls that they use.
 //!
 //! Not here: the erased state machine ([`crate::applier::erased`]).
 
 #[cfg(feature = "server")]
 #[expect(dead_code, reason = "the code behind a static is generated although nothing reads it")]
 mod instances {
-    use crate::server::env::tasks::Boxed;
     use crate::applier::erased::AnyMachine;
     use crate::server::env::Env;
+    use crate::server::env::tasks::Boxed;
     use crate::server::network::Standard;
     use crate::{ClusterClient, LogIndex, Native, Raft, Raw};
 

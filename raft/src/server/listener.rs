@@ -1,6 +1,8 @@
-//! Accepts connections, receives their handshakes, and passes them to the tasks of peers and clients.
+//! Accepts connections, receives their handshakes, and passes them to the tasks of peers and
+//! clients.
 //!
-//! Anybody may connect. So a connection without a valid handshake has little time, and the number of such connections is limited.
+//! Anybody may connect. So a connection without a valid handshake has little time, and the number
+//! of such connections is limited.
 //!
 //! Not here: the content of a handshake ([`super::peers::handshake`]).
 
@@ -28,7 +30,8 @@ use crate::applier::StateMachine;
 use crate::status::ProblemKind;
 use crate::types::{LocalTime, NodeId};
 
-/// The problem of a reached limit ends after so long without a refusal. Refused clients dial again sooner.
+/// The problem of a reached limit ends after so long without a refusal. Refused clients dial again
+/// sooner.
 const RELIEF_NS: u64 = 10_000_000_000;
 
 /// The longest time that a client above the limit may stay to ask for the status.
@@ -77,12 +80,14 @@ where
         if acceptor.unidentified.available_permits() == 0 {
             acceptor.crowded.notify_one();
         }
-        // The semaphore is never closed. While all places are taken, new connections wait in the system's backlog.
+        // The semaphore is never closed. While all places are taken, new connections wait in the
+        // system's backlog.
         let Ok(place) = Arc::clone(&acceptor.unidentified).acquire_owned().await else {
             return;
         };
         let Ok(stream) = listener.accept().await else {
-            // Most likely the process has no free descriptors. Trying again at once would only spin.
+            // Most likely the process has no free descriptors. Trying again at once would only
+            // spin.
             shared.env.sleep_until(shared.env.now().plus_ns(shared.limits.redial_min_ns)).await;
             continue;
         };
@@ -109,17 +114,23 @@ impl<S: StateMachine + Send + 'static, E: Env> Acceptor<S, E> {
                 format!("it stalled for {}{cause}", Span(env.now().0.saturating_sub(began.0))),
             ))
         };
-        let crowded_at = env.crowded_handshake_ns().map(|span_ns| began.plus_ns(shared.profile.scale.ns(span_ns)));
+        let crowded_at = env
+            .crowded_handshake_ns()
+            .map(|span_ns| began.plus_ns(shared.profile.scale.ns(span_ns)));
         let received = tokio::select! {
             biased;
             received = self.do_handshake(stream) => received,
             () = env.sleep_until(began.plus_ns(shared.limits.handshake_ns)) => stalled(""),
             () = self.crowded_out(crowded_at) => stalled(", and others wait for its place"),
         };
-        received.inspect_err(|error| self.failures.note(shared.me, env.now(), remote.as_deref(), error)).ok().flatten()
+        received
+            .inspect_err(|error| self.failures.note(shared.me, env.now(), remote.as_deref(), error))
+            .ok()
+            .flatten()
     }
 
-    /// Waits until a handshake must give up its place, which is never before `earliest`. The oldest one does so first.
+    /// Waits until a handshake must give up its place, which is never before `earliest`. The oldest
+    /// one does so first.
     async fn crowded_out(&self, earliest: Option<LocalTime>) {
         let Some(earliest) = earliest else { return std::future::pending().await };
         self.shared.env.sleep_until(earliest).await;
@@ -132,10 +143,15 @@ impl<S: StateMachine + Send + 'static, E: Env> Acceptor<S, E> {
     }
 
     /// Returns `None` if the connection is over for Raft, and there is nothing to log.
-    async fn do_handshake(&self, stream: E::Stream) -> io::Result<Option<(Identified<E>, Admission)>> {
+    async fn do_handshake(
+        &self,
+        stream: E::Stream,
+    ) -> io::Result<Option<(Identified<E>, Admission)>> {
         let (shared, ours) = (&self.shared, &self.roster.hello);
         let refuse = || add(&shared.counters.strangers_refused, 1);
-        let Some(stream) = shared.env.admit(stream).await.inspect_err(|_| refuse())? else { return Ok(None) };
+        let Some(stream) = shared.env.admit(stream).await.inspect_err(|_| refuse())? else {
+            return Ok(None);
+        };
         let mut identified = handshake::accepted(stream, shared).await?;
         let Hello { cluster, from, to, .. } = identified.hello;
         let is_meant = cluster == ours.cluster && to == shared.me;
@@ -143,17 +159,21 @@ impl<S: StateMachine + Send + 'static, E: Env> Acceptor<S, E> {
         let Some(peer) = from else {
             let is_meant = is_meant || told.takes_any;
             add(&shared.counters.strangers_refused, u64::from(!is_meant && told.start.is_none()));
-            let admission = if is_meant { self.find_place(&identified.stream, &told) } else { None };
+            let admission =
+                if is_meant { self.find_place(&identified.stream, &told) } else { None };
             let is_refused = is_meant && admission.is_none();
             add(&shared.counters.strangers_refused, is_refused.into());
 
             // A question with this member's address is its own, possibly of an earlier start.
-            let is_copy = (cluster, told.member) == (ours.cluster, Some(shared.me.0)) && told.address != shared.profile.address;
+            let is_copy = (cluster, told.member) == (ours.cluster, Some(shared.me.0))
+                && told.address != shared.profile.address;
             if is_copy && shared.env.role(&identified.stream) == Role::Member {
                 *lock(&shared.profile.copy) = told.address.map(|address| (address, told.origin));
             }
-            // A client that meant another member is told which member this is, so that its settings can be corrected.
-            handshake::send(&mut identified.stream, To::Client { is_refused }, ours, shared).await?;
+            // A client that meant another member is told which member this is, so that its settings
+            // can be corrected.
+            handshake::send(&mut identified.stream, To::Client { is_refused }, ours, shared)
+                .await?;
             return Ok(admission.map(|admission| (identified, admission)));
         };
         if shared.env.role(&identified.stream) != Role::Member {
@@ -172,12 +192,18 @@ impl<S: StateMachine + Send + 'static, E: Env> Acceptor<S, E> {
         }
         if cluster_pin::differ(shared.profile.origin, told.origin) {
             refuse();
-            let cause = format!("node {} has joined a copy of this cluster, expected a member of this one", peer.node);
+            let cause = format!(
+                "node {} has joined a copy of this cluster, expected a member of this one",
+                peer.node
+            );
             return Err(io::Error::new(ErrorKind::InvalidInput, cause));
         }
         if !self.roster.admit(peer.node, identified.receiver.abilities().are_members) {
             refuse();
-            return Err(io::Error::new(ErrorKind::NotFound, format!("node {} is no member yet", peer.node)));
+            return Err(io::Error::new(
+                ErrorKind::NotFound,
+                format!("node {} is no member yet", peer.node),
+            ));
         }
         handshake::send(&mut identified.stream, To::Member(peer.node), ours, shared).await?;
         Ok(Some((identified, Admission::Peer(peer.node))))
@@ -207,22 +233,29 @@ impl<S: StateMachine + Send + 'static, E: Env> Acceptor<S, E> {
     fn note_limit(&self) {
         let cause = if self.places.is_full() {
             format!(
-                "it has reached `sessions_max`, which is {}; raise that with `Builder::tune_limits`",
+                "it has reached `sessions_max`, which is {}; raise that with \
+                 `Builder::tune_limits`",
                 self.shared.limits.sessions_max
             )
         } else {
             "its process may open no more files for them; raise `ulimit -n`".to_owned()
         };
-        let text = format!("node {} refuses further clients: {cause}, or let tasks share their clients", self.shared.me);
+        let text = format!(
+            "node {} refuses further clients: {cause}, or let tasks share their clients",
+            self.shared.me
+        );
         self.shared.note_problem(ProblemKind::Connections, Some(text));
         self.limit_reached.notify_one();
     }
 
-    /// Ends the problem of a reached limit whenever a place is free, and no client was refused for a while.
+    /// Ends the problem of a reached limit whenever a place is free, and no client was refused for
+    /// a while.
     async fn watch_limit(&self) {
         loop {
             self.limit_reached.notified().await;
-            while within(&self.shared.env, RELIEF_NS, self.limit_reached.notified()).await || self.places.is_full() {}
+            while within(&self.shared.env, RELIEF_NS, self.limit_reached.notified()).await
+                || self.places.is_full()
+            {}
             self.shared.note_problem(ProblemKind::Connections, None);
         }
     }
@@ -240,7 +273,12 @@ impl<S: StateMachine + Send + 'static, E: Env> Acceptor<S, E> {
             Admission::Question(place) => (place, Some(shared.profile.scale.ns(QUESTION_NS))),
         };
         add(&shared.counters.sessions, 1);
-        let served = std::pin::pin!(connection::serve(Arc::clone(shared), Arc::clone(&self.answers), place, identified));
+        let served = std::pin::pin!(connection::serve(
+            Arc::clone(shared),
+            Arc::clone(&self.answers),
+            place,
+            identified
+        ));
         match limit_ns {
             Some(limit_ns) => _ = within(&shared.env, limit_ns, served).await,
             None => served.await,

@@ -7,8 +7,8 @@
 //!            <-------------------- completions ------------------/
 //! ```
 //!
-//! It makes no decision that the state machines could make. It runs on any [`env::Env`]: tokio in production, a simulator
-//! in tests. The simulator also injects faults into the driver itself.
+//! It makes no decision that the state machines could make. It runs on any [`env::Env`]: tokio in
+//! production, a simulator in tests. The simulator also injects faults into the driver itself.
 //!
 //! Most programs need only [`handle`]. [`Server`] is the layer below it.
 
@@ -16,7 +16,8 @@
 
 mod compiled;
 
-// The path of a command: from a handle or a client, into a server, through its node, and to the peers.
+// The path of a command: from a handle or a client, into a server, through its node, and to the
+// peers.
 
 pub mod handle;
 
@@ -116,12 +117,14 @@ const LISTEN_NS: u64 = 1_000_000_000;
 pub struct ServerConfig<S> {
     /// The node: identity, members, timings, limits, and the state machine before the first entry.
     pub node: NodeConfig<S>,
-    /// Larger than the boot number of every earlier start on this folder. [`files::Folder`] counts the boots.
+    /// Larger than the boot number of every earlier start on this folder. [`files::Folder`] counts
+    /// the boots.
     pub boot: BootNumber,
     /// The address at which peers and clients connect.
     pub listen: String,
-    /// The addresses of the other members. Nodes that join later are named here as well, or get their address from the change
-    /// that lets them join ([`Change::at`](crate::membership::Change::at)).
+    /// The addresses of the other members. Nodes that join later are named here as well, or get
+    /// their address from the change that lets them join
+    /// ([`Change::at`](crate::membership::Change::at)).
     pub peers: BTreeMap<NodeId, String>,
     /// The driver's limits.
     pub limits: Limits,
@@ -152,15 +155,18 @@ pub enum StartError {
 /// The result of a shutdown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Shutdown {
-    /// True if every accepted request was answered in time, and each answer was handed to its stream or the stream failed.
+    /// True if every accepted request was answered in time, and each answer was handed to its
+    /// stream or the stream failed.
     pub drained: bool,
-    /// Tasks that had not ended at the deadline. A state machine that its thread has not dropped yet counts as one.
+    /// Tasks that had not ended at the deadline. A state machine that its thread has not dropped
+    /// yet counts as one.
     pub tasks_left: usize,
 }
 
-/// A running server. [`Self::shutdown`] ends it gracefully. Dropping it ends it at once: the node does nothing more. Another server
-/// may then be started on the same folder and address. That start waits for the disk operation in flight. A command that is being
-/// applied proceeds to its end, and only a shutdown waits for it.
+/// A running server. [`Self::shutdown`] ends it gracefully. Dropping it ends it at once: the node
+/// does nothing more. Another server may then be started on the same folder and address. That start
+/// waits for the disk operation in flight. A command that is being applied proceeds to its end, and
+/// only a shutdown waits for it.
 pub struct Server<S: StateMachine + Send + 'static, E: Env> {
     shared: Arc<SharedNode<S, E>>,
     /// Tasks for the listener, the handshakes and the requests of clients.
@@ -192,10 +198,18 @@ impl<S: StateMachine + Send + 'static, E: Env> Server<S, E> {
     ///
     /// # Errors
     /// If the settings contradict each other, or the server cannot listen on its address.
-    pub async fn start(env: E, config: ServerConfig<S>, tap: impl Tap<S>) -> Result<Self, StartError> {
+    pub async fn start(
+        env: E,
+        config: ServerConfig<S>,
+        tap: impl Tap<S>,
+    ) -> Result<Self, StartError> {
         let raft = &config.node.raft;
         config.limits.validate_with(raft)?;
-        if let Some(missing) = raft.membership.members().iter().find(|id| **id != raft.me.node && !config.peers.contains_key(id))
+        if let Some(missing) = raft
+            .membership
+            .members()
+            .iter()
+            .find(|id| **id != raft.me.node && !config.peers.contains_key(id))
         {
             return Err(StartError::NoAddress(*missing));
         }
@@ -205,14 +219,21 @@ impl<S: StateMachine + Send + 'static, E: Env> Server<S, E> {
 
     /// Boots the node with settings that were checked.
     #[inline(never)]
-    fn boot(env: E, config: ServerConfig<S>, listener: E::Listener, profile: Profile, tap: Box<dyn Tap<S>>) -> Self {
+    fn boot(
+        env: E,
+        config: ServerConfig<S>,
+        listener: E::Listener,
+        profile: Profile,
+        tap: Box<dyn Tap<S>>,
+    ) -> Self {
         let ServerConfig { mut node, boot: number, peers, limits, .. } = config;
         limits.fit_pipelines(&mut node.raft.limits);
         let me = node.raft.me;
         env.keep_descriptors(limits.descriptors_kept(peers.len()));
         let address = listener.address();
 
-        let [entrance, answers, core, disk] = std::array::from_fn(|_| Arc::new(Tasks::new(env.clone())));
+        let [entrance, answers, core, disk] =
+            std::array::from_fn(|_| Arc::new(Tasks::new(env.clone())));
         let cluster = node.raft.cluster;
         let timing = node.raft.timing;
         let diagnosis = Diagnosis { cluster, timing };
@@ -233,7 +254,9 @@ impl<S: StateMachine + Send + 'static, E: Env> Server<S, E> {
         let roster = Arc::new(Roster::new(Arc::clone(&shared), Arc::clone(&core), hello));
         shared.peers.keys().for_each(|id| roster.meet(*id));
         let followed = Arc::clone(&roster);
-        core.spawn(async move { _ = tokio::join!(diagnosis.watch(&followed), followed.follow_members(diagnosis)) });
+        core.spawn(async move {
+            _ = tokio::join!(diagnosis.watch(&followed), followed.follow_members(diagnosis))
+        });
         let acceptor = Acceptor {
             shared: Arc::clone(&shared),
             roster: Arc::clone(&roster),
@@ -246,7 +269,16 @@ impl<S: StateMachine + Send + 'static, E: Env> Server<S, E> {
             failures: network::failures::Failures::default(),
         };
         entrance.spawn(listener::listen(Arc::new(acceptor), listener));
-        Self { shared, entrance, answers, core, disk, roster: Arc::downgrade(&roster), address, timing }
+        Self {
+            shared,
+            entrance,
+            answers,
+            core,
+            disk,
+            roster: Arc::downgrade(&roster),
+            address,
+            timing,
+        }
     }
 
     /// The address at which it listens, with the port that was chosen if 0 was asked for.
@@ -279,7 +311,8 @@ impl<S: StateMachine + Send + 'static, E: Env> Server<S, E> {
         self.all_tasks().into_iter().map(|tasks| tasks.live()).sum()
     }
 
-    /// Checks that the server has left no work undone. This holds only while none of its tasks can run, as in a simulator.
+    /// Checks that the server has left no work undone. This holds only while none of its tasks can
+    /// run, as in a simulator.
     ///
     /// # Errors
     /// The first such work, in words.
@@ -293,12 +326,14 @@ impl<S: StateMachine + Send + 'static, E: Env> Server<S, E> {
         [&self.entrance, &self.answers, &self.core, &self.disk]
     }
 
-    /// Gives read access to the node, which handles nothing meanwhile. Waits first for the commands that are being applied.
+    /// Gives read access to the node, which handles nothing meanwhile. Waits first for the commands
+    /// that are being applied.
     pub fn inspect<R>(&self, look: impl FnOnce(&Node<S>) -> R) -> R {
         self.shared.inspect(look)
     }
 
-    /// Like [`Self::inspect`], but never waits. While commands are applied, the node has no [applier](Node::applier).
+    /// Like [`Self::inspect`], but never waits. While commands are applied, the node has no
+    /// [applier](Node::applier).
     pub fn look<R>(&self, look: impl FnOnce(&Node<S>) -> R) -> R {
         self.shared.look(look)
     }
@@ -314,7 +349,8 @@ impl<S: StateMachine + Send + 'static, E: Env> Server<S, E> {
         self.shared.halted()
     }
 
-    /// Like [`Self::halted`], with file, offset, cause and the next command to run. The text is meant for operators.
+    /// Like [`Self::halted`], with file, offset, cause and the next command to run. The text is
+    /// meant for operators.
     #[must_use]
     pub fn why_halted(&self) -> Option<Halted> {
         self.shared.why_halted()
@@ -325,11 +361,12 @@ impl<S: StateMachine + Send + 'static, E: Env> Server<S, E> {
         self.shared.until_halted().await;
     }
 
-    /// Stops the server: it accepts no more requests, answers the accepted ones, and ends all tasks. If no task is left, the state
-    /// machine is dropped too. A leader transfers leadership as a part of the first step, so that the others need no election timeout.
+    /// Stops the server: it accepts no more requests, answers the accepted ones, and ends all
+    /// tasks. If no task is left, the state machine is dropped too. A leader transfers leadership
+    /// as a part of the first step, so that the others need no election timeout.
     ///
-    /// Each of these three steps may take [`Limits::drain_ns`], even if a client, a peer or the disk is slow. A request
-    /// without an answer by then is answered [`Reply::Unknown`].
+    /// Each of these three steps may take [`Limits::drain_ns`], even if a client, a peer or the
+    /// disk is slow. A request without an answer by then is answered [`Reply::Unknown`].
     pub async fn shutdown(self) -> Shutdown {
         let (env, limits) = (&self.shared.env.clone(), self.shared.limits);
         self.shared.stop_requests();
@@ -344,7 +381,8 @@ impl<S: StateMachine + Send + 'static, E: Env> Server<S, E> {
         for tasks in [&self.entrance, &self.answers, &self.core] {
             tasks.abort_all();
         }
-        // An operation that has begun continues even if nobody waits for it. The folder is not free until it has ended.
+        // An operation that has begun continues even if nobody waits for it. The folder is not free
+        // until it has ended.
         self.shared.disk_stops.iter().for_each(Notify::notify_one);
         let (all_tasks, node) = (self.all_tasks().map(Arc::clone), Arc::downgrade(&self.shared));
         let ended = async {
@@ -364,7 +402,8 @@ impl<S: StateMachine + Send + 'static, E: Env> Server<S, E> {
         Shutdown { drained, tasks_left: live + usize::from(has_machine) }
     }
 
-    /// Answers the accepted requests, and transfers leadership. Returns whether all were answered in time.
+    /// Answers the accepted requests, and transfers leadership. Returns whether all were answered
+    /// in time.
     async fn drain(&self) -> bool {
         let (shared, env) = (&self.shared, &self.shared.env);
         let in_order = async {
@@ -374,12 +413,13 @@ impl<S: StateMachine + Send + 'static, E: Env> Server<S, E> {
             shared.hand_over(self.timing.election_timeout_max_ns).await;
             shared.all_answered().await;
         };
-        within(env, shared.limits.drain_ns, in_order).await || within(env, 0, shared.all_answered()).await
+        within(env, shared.limits.drain_ns, in_order).await
+            || within(env, 0, shared.all_answered()).await
     }
 }
 
-/// Listens, and tries again while the address is in use. A server that was dropped a moment ago may still hold the
-/// address, until the runtime ends its tasks.
+/// Listens, and tries again while the address is in use. A server that was dropped a moment ago may
+/// still hold the address, until the runtime ends its tasks.
 async fn listen_at<E: Env>(env: &E, address: &str) -> Result<E::Listener, StartError> {
     let until = env.now().plus_ns(LISTEN_NS);
     loop {
@@ -387,7 +427,10 @@ async fn listen_at<E: Env>(env: &E, address: &str) -> Result<E::Listener, StartE
             Err(error) if error.kind() == io::ErrorKind::AddrInUse && env.now() < until => {
                 env.sleep_until(env.now().plus_ns(LISTEN_NS / 100)).await;
             }
-            other => return other.map_err(|error| StartError::Listen { address: address.to_owned(), error }),
+            other => {
+                return other
+                    .map_err(|error| StartError::Listen { address: address.to_owned(), error });
+            }
         }
     }
 }

@@ -1,6 +1,7 @@
 //! The switch for the mutants of the handle; compiled only with the feature `mutants`.
 //!
-//! A start, a client and the typed adapter have no node's `Config`. So a simulator plants the mutant in the thread that polls them.
+//! A start, a client and the typed adapter have no node's `Config`. So a simulator plants the
+//! mutant in the thread that polls them.
 //! Not here: their catalogue (`sim/docs/mutants.md`).
 
 use std::cell::Cell;

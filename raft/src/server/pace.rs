@@ -1,4 +1,5 @@
-//! Fits a client's times to a slow cluster. It learns the election timeout from handshakes, and measures how long responses take.
+//! Fits a client's times to a slow cluster. It learns the election timeout from handshakes, and
+//! measures how long responses take.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
@@ -11,7 +12,8 @@ const LATENCIES_PER_TIMEOUT: u64 = 4;
 /// A slower response counts as this slow. It has more likely waited for the end of an outage.
 const LATENCY_MAX_NS: u64 = 4_000 * MS;
 
-/// The scale for a cluster that has never responded. A dial with TLS then has time for three round trips of 2 s.
+/// The scale for a cluster that has never responded. A dial with TLS then has time for three round
+/// trips of 2 s.
 const UNKNOWN: Scale = Scale(8 * BASE_NS);
 
 /// A client's knowledge of how slow its cluster is.
@@ -19,7 +21,8 @@ const UNKNOWN: Scale = Scale(8 * BASE_NS);
 pub struct Pace {
     /// The longest election timeout of any member; 0 until one is known.
     timeout_ns: AtomicU64,
-    /// A moving average over handshakes and commits. Whole milliseconds spare a quick cluster most stores.
+    /// A moving average over handshakes and commits. Whole milliseconds spare a quick cluster most
+    /// stores.
     latency_ms: AtomicU64,
 }
 
@@ -36,7 +39,8 @@ impl Pace {
 
     /// Notes the election timeout that a handshake has told, and its round trip.
     pub(super) fn note_handshake(&self, timeout_ns: Option<u64>, took_ns: u64) {
-        let is_first = self.timeout_ns.fetch_max(timeout_ns.unwrap_or(0).max(BASE_NS), Relaxed) == 0;
+        let is_first =
+            self.timeout_ns.fetch_max(timeout_ns.unwrap_or(0).max(BASE_NS), Relaxed) == 0;
         if is_first {
             self.latency_ms.store(took_ns.min(LATENCY_MAX_NS) / MS, Relaxed);
         }
@@ -65,7 +69,8 @@ impl Pace {
         self.of_limits().max(Scale(self.latency_ns() * LATENCIES_PER_TIMEOUT))
     }
 
-    /// The scale after a dial has timed out. If no member has ever responded, they may all be far away.
+    /// The scale after a dial has timed out. If no member has ever responded, they may all be far
+    /// away.
     pub(super) fn after_timeout(&self) -> Scale {
         if self.timeout_ns.load(Relaxed) == 0 { UNKNOWN } else { self.of_attempts() }
     }

@@ -43,15 +43,18 @@ counters! {
     frames_received,
     /// Bytes that were read.
     bytes_received,
-    /// Connections that were closed because of what came over them: no frame, too long, wrong version, no message.
+    /// Connections that were closed because of what came over them: no frame, too long, wrong
+    /// version, no message.
     malformed,
-    /// Connections that ended inside of a frame or a message, as those to a process that was killed may.
+    /// Connections that ended inside of a frame or a message, as those to a process that was killed
+    /// may.
     cut_off,
     /// Greetings of another cluster, for another node, or of somebody unknown.
     strangers_refused,
     /// Messages whose envelope names another sender or receiver than the connection's.
     impostors,
-    /// Connections that were closed because nothing came over them, handshakes that never came included.
+    /// Connections that were closed because nothing came over them, handshakes that never came
+    /// included.
     idle_closed,
     /// Writes that missed their deadline.
     write_timeouts,
@@ -61,7 +64,8 @@ counters! {
     dropped_open,
     /// Messages and answers that no other side would have taken.
     dropped_too_long,
-    /// Long answers to commands that were told as unknown, because too many were on their way to clients.
+    /// Long answers to commands that were told as unknown, because too many were on their way to
+    /// clients.
     answers_without_room,
     /// Messages that were not sent because the peer runs a release that does not know them.
     dropped_unknown,

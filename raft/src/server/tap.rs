@@ -1,8 +1,10 @@
-//! A view of everything that goes into a node and comes out of it, for metrics, traces and checkers.
+//! A view of everything that goes into a node and comes out of it, for metrics, traces and
+//! checkers.
 //!
-//! A tap sees each input before the node handles it, and each effect before it is carried out. It runs under the node's
-//! lock, so it sees them in their only order. It also learns when the driver closes a silent connection. It must be quick
-//! and cannot change anything. Production uses [`Tracing`], which hands observations to `tracing`.
+//! A tap sees each input before the node handles it, and each effect before it is carried out. It
+//! runs under the node's lock, so it sees them in their only order. It also learns when the driver
+//! closes a silent connection. It must be quick and cannot change anything. Production uses
+//! [`Tracing`], which hands observations to `tracing`.
 //!
 //! Not here: the meaning of observations ([`crate::observation`]).
 
@@ -15,7 +17,8 @@ use crate::types::{ClusterId, LocalTime, NodeId};
 
 /// An observer of a node's inputs and effects.
 pub trait Tap<S: StateMachine>: Send + 'static {
-    /// Called before a handle boots its node. Copies of a restored folder differ only in their origin.
+    /// Called before a handle boots its node. Copies of a restored folder differ only in their
+    /// origin.
     #[doc(hidden)]
     fn launched(&mut self, _cluster: ClusterId, _id: NodeId, _origin: Option<u64>) {}
 
@@ -29,7 +32,8 @@ pub trait Tap<S: StateMachine>: Send + 'static {
         let _ = (now, effect);
     }
 
-    /// Called before the node hears that an operation of its log store has ended. The effects follow.
+    /// Called before the node hears that an operation of its log store has ended. The effects
+    /// follow.
     fn stored(&mut self, now: LocalTime) {
         let _ = now;
     }
@@ -49,12 +53,14 @@ pub trait Tap<S: StateMachine>: Send + 'static {
         let _ = halted;
     }
 
-    /// Called when the connection to a member is closed because nothing has come over it for `silent_ns`.
+    /// Called when the connection to a member is closed because nothing has come over it for
+    /// `silent_ns`.
     fn silence(&mut self, now: LocalTime, peer: NodeId, silent_ns: u64) {
         let _ = (now, peer, silent_ns);
     }
 
-    /// Called when the connection of a client is closed because nothing has come over it for `silent_ns`.
+    /// Called when the connection of a client is closed because nothing has come over it for
+    /// `silent_ns`.
     fn silence_of_client(&mut self, now: LocalTime, silent_ns: u64) {
         let _ = (now, silent_ns);
     }
@@ -63,8 +69,8 @@ pub trait Tap<S: StateMachine>: Send + 'static {
 /// Ignores everything.
 impl<S: StateMachine> Tap<S> for () {}
 
-/// Hands every observation to `tracing`, with the target `squall`. Observations that each request causes have the level
-/// `trace`, the others `debug`.
+/// Hands every observation to `tracing`, with the target `squall`. Observations that each request
+/// causes have the level `trace`, the others `debug`.
 ///
 /// The server logs messages for operators itself, without this tap.
 #[derive(Clone, Copy, Debug)]

@@ -16,7 +16,11 @@ pub(crate) struct BlockingWal {
 }
 
 impl BlockingWal {
-    pub fn boot(options: Options, boot: BootNumber, disk: &mut Execute<'_>) -> Result<(Self, Recovered), StoreError> {
+    pub fn boot(
+        options: Options,
+        boot: BootNumber,
+        disk: &mut Execute<'_>,
+    ) -> Result<(Self, Recovered), StoreError> {
         let mut out = Vec::new();
         let wal = Wal::boot(options, boot, &mut out);
         let mut store = Self { wal, out, last: IoId { boot, seq: 0 } };
@@ -31,7 +35,11 @@ impl BlockingWal {
         self.write(disk, |wal, id| wal.persist(id, what))
     }
 
-    pub fn write(&mut self, disk: &mut Execute<'_>, what: impl FnOnce(&mut Wal, IoId)) -> Result<(), StoreError> {
+    pub fn write(
+        &mut self,
+        disk: &mut Execute<'_>,
+        what: impl FnOnce(&mut Wal, IoId),
+    ) -> Result<(), StoreError> {
         self.last.seq += 1;
         let id = self.last;
         let event = self.act(disk, |wal| what(wal, id))?;
@@ -39,7 +47,11 @@ impl BlockingWal {
         Ok(())
     }
 
-    pub fn act(&mut self, disk: &mut Execute<'_>, what: impl FnOnce(&mut Wal)) -> Result<StoreEvent, StoreError> {
+    pub fn act(
+        &mut self,
+        disk: &mut Execute<'_>,
+        what: impl FnOnce(&mut Wal),
+    ) -> Result<StoreEvent, StoreError> {
         what(&mut self.wal);
         self.wal.flush(&mut self.out);
         self.run(disk)

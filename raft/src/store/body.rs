@@ -12,7 +12,8 @@ use super::format::{FRAME_HEADER_BYTES, SECTOR_BYTES, SECTOR_ROOM_BYTES};
 pub(super) enum Body<'a> {
     /// A copy without stamps. Pieces that are kept share its memory.
     Copied { bytes: Bytes, from: usize },
-    /// The original sectors. A piece that spans several sectors is copied to `scratch`, over the piece before it.
+    /// The original sectors. A piece that spans several sectors is copied to `scratch`, over the
+    /// piece before it.
     InPlace { stamped: Stamped<'a>, scratch: Vec<u8> },
 }
 
@@ -31,13 +32,19 @@ impl<'a> Body<'a> {
     }
 
     pub(super) const fn in_place(sectors: &'a [u8]) -> Self {
-        Self::InPlace { stamped: Stamped { sectors, from: FRAME_HEADER_BYTES }, scratch: Vec::new() }
+        Self::InPlace {
+            stamped: Stamped { sectors, from: FRAME_HEADER_BYTES },
+            scratch: Vec::new(),
+        }
     }
 
-    /// A piece that stays readable while later pieces are read. It is copied, unless it is in one sector.
+    /// A piece that stays readable while later pieces are read. It is copied, unless it is in one
+    /// sector.
     pub(super) fn apart(&mut self, len: usize) -> Cow<'a, [u8]> {
         match self {
-            Self::InPlace { stamped, .. } if len <= stamped.room() => Cow::Borrowed(stamped.side_by_side(len)),
+            Self::InPlace { stamped, .. } if len <= stamped.room() => {
+                Cow::Borrowed(stamped.side_by_side(len))
+            }
             other => Cow::Owned(other.next(len).bytes.to_vec()),
         }
     }
@@ -48,14 +55,17 @@ impl<'a> Body<'a> {
                 *from += len;
                 Piece { bytes: &bytes[*from - len..*from], shared: Some(bytes) }
             }
-            Self::InPlace { stamped, scratch } => Piece { bytes: stamped.next(len, scratch), shared: None },
+            Self::InPlace { stamped, scratch } => {
+                Piece { bytes: stamped.next(len, scratch), shared: None }
+            }
         }
     }
 }
 
 impl Piece<'_> {
     pub(super) fn keep(&self) -> Bytes {
-        self.shared.map_or_else(|| Bytes::copy_from_slice(self.bytes), |all| all.slice_ref(self.bytes))
+        self.shared
+            .map_or_else(|| Bytes::copy_from_slice(self.bytes), |all| all.slice_ref(self.bytes))
     }
 }
 

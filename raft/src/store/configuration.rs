@@ -7,9 +7,11 @@
 //! u64 node, u32 incarnation, u32 bytes of address, address  / the latter for each detail
 //! ```
 //!
-//! The highest bit of an address's length marks a witness. Releases that know none take it for an absurd length, and refuse it.
+//! The highest bit of an address's length marks a witness. Releases that know none take it for an
+//! absurd length, and refuse it.
 //!
-//! Releases that know only roles refuse a configuration with details. A member cannot return to them once a change has made one.
+//! Releases that know only roles refuse a configuration with details. A member cannot return to
+//! them once a change has made one.
 
 use bytes::Bytes;
 
@@ -20,12 +22,15 @@ use crate::types::{Incarnation, NodeId};
 
 const WITNESS: u32 = 1 << 31;
 
-/// The most bytes that a configuration takes for each member: its place in three sets, and its detail.
+/// The most bytes that a configuration takes for each member: its place in three sets, and its
+/// detail.
 pub(super) const MEMBER_BYTES_MAX: u64 = 3 * 8 + 16 + ADDRESS_BYTES_MAX as u64;
 
 /// Appends a configuration's payload to `out`.
 pub fn encode_configuration(configuration: &Configuration, out: &mut Vec<u8>) {
-    let count = |number: usize| u32::try_from(number).expect("a cluster has fewer than 2^32 members").to_le_bytes();
+    let count = |number: usize| {
+        u32::try_from(number).expect("a cluster has fewer than 2^32 members").to_le_bytes()
+    };
     let sets = [configuration.voters(), configuration.outgoing(), configuration.learners()];
     for set in sets {
         out.extend_from_slice(&count(set.len()));
@@ -41,7 +46,9 @@ pub fn encode_configuration(configuration: &Configuration, out: &mut Vec<u8>) {
         let address = address.as_deref().unwrap_or_default().as_bytes();
         out.extend_from_slice(&node.0.to_le_bytes());
         out.extend_from_slice(&incarnation.0.to_le_bytes());
-        out.extend_from_slice(&count(address.len() | if *is_witness { WITNESS as usize } else { 0 }));
+        out.extend_from_slice(&count(
+            address.len() | if *is_witness { WITNESS as usize } else { 0 },
+        ));
         out.extend_from_slice(address);
     }
 }

@@ -8,7 +8,8 @@ use crate::types::{ClusterId, LogIndex, Peer, Term};
 /// The reason why a store stopped.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum StoreError {
-    /// An operation failed. It is not retried, because after a failed sync it is unknown which data is durable.
+    /// An operation failed. It is not retried, because after a failed sync it is unknown which data
+    /// is durable.
     #[error("{doing}: {error}")]
     Disk {
         /// The operation.
@@ -67,18 +68,22 @@ pub enum StoreError {
         /// The name that the content was written under.
         found: FileName,
     },
-    /// A file that this release does not know. Its name may be damaged, or it may belong to a later release.
-    #[error("{file}: found an unknown file, expected only wal-<base index>-<unique id>.log and .new")]
+    /// A file that this release does not know. Its name may be damaged, or it may belong to a later
+    /// release.
+    #[error(
+        "{file}: found an unknown file, expected only wal-<base index>-<unique id>.log and .new"
+    )]
     UnknownFile {
         /// The file.
         file: FileName,
     },
     /// There is no log, and the options do not allow a new one.
     #[error(
-        "found no log, expected that of node {} (incarnation {}) of cluster {cluster}: \
-         is this the right folder, and is its volume mounted? If the log is lost, the member must not vote as before: \
-         send `Change::renewed` to the leader, and start the member in its new incarnation. \
-         A member that has never run needs the settings of a first start, which the manual describes",
+        "found no log, expected that of node {} (incarnation {}) of cluster {cluster}: is this the \
+         right folder, and is its volume mounted? If the log is lost, the member must not vote as \
+         before: send `Change::renewed` to the leader, and start the member in its new \
+         incarnation. A member that has never run needs the settings of a first start, which the \
+         manual describes",
         me.node, me.incarnation
     )]
     NoLog {
@@ -108,7 +113,9 @@ pub enum StoreError {
         missing: u64,
     },
     /// A segment is shorter than when it was made.
-    #[error("{file}: found {found} bytes, expected at least {expected}, which it had from the beginning")]
+    #[error(
+        "{file}: found {found} bytes, expected at least {expected}, which it had from the beginning"
+    )]
     Cut {
         /// The segment.
         file: FileName,
@@ -138,8 +145,8 @@ pub enum StoreError {
 }
 
 impl StoreError {
-    /// The damaged file, or the file that refers to a missing one. `None` if the error concerns the folder or the disk. A
-    /// driver knows more about its disk's failures.
+    /// The damaged file, or the file that refers to a missing one. `None` if the error concerns the
+    /// folder or the disk. A driver knows more about its disk's failures.
     #[must_use]
     pub const fn file(&self) -> Option<&FileName> {
         match self {
@@ -157,7 +164,8 @@ impl StoreError {
         }
     }
 
-    /// The kind of failure in a few fixed words, for [`Effect::Halt`](crate::process::Effect::Halt).
+    /// The kind of failure in a few fixed words, for
+    /// [`Effect::Halt`](crate::process::Effect::Halt).
     #[must_use]
     pub const fn reason(&self) -> &'static str {
         match self {
@@ -241,7 +249,9 @@ pub enum Fault {
         expected: LogIndex,
     },
     /// An entry with a lower term than the entry before it.
-    #[error("found term {found} at index {index}, expected at least {before}, which the log had reached")]
+    #[error(
+        "found term {found} at index {index}, expected at least {before}, which the log had reached"
+    )]
     Term {
         /// The entry's index.
         index: LogIndex,

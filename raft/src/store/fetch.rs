@@ -1,9 +1,10 @@
-//! Reads entries back whose payloads are no longer in memory. It reads one piece of a segment at a time, in parallel with
-//! writes.
+//! Reads entries back whose payloads are no longer in memory. It reads one piece of a segment at a
+//! time, in parallel with writes.
 //!
-//! A caller that needs one entry usually needs the next ones too. So the frames after it are read as well, up to a limit. The same
-//! reader as at boot checks each frame. A damaged frame is read once more, because a read can go wrong on an intact medium. If the
-//! second read is damaged as well, the payloads are lost.
+//! A caller that needs one entry usually needs the next ones too. So the frames after it are read
+//! as well, up to a limit. The same reader as at boot checks each frame. A damaged frame is read
+//! once more, because a read can go wrong on an intact medium. If the second read is damaged as
+//! well, the payloads are lost.
 //!
 //! Not here: the places of entries ([`super::places`]), their use ([`crate::core::fetching`]).
 
@@ -47,7 +48,8 @@ pub(super) enum Fetched {
 impl Fetch {
     /// Requests an entry.
     pub(super) fn want(&mut self, id: LogId) {
-        let is_noted = self.wanted.contains(&id) || self.in_flight.as_ref().is_some_and(|read| read.id == id);
+        let is_noted =
+            self.wanted.contains(&id) || self.in_flight.as_ref().is_some_and(|read| read.id == id);
         if !is_noted && self.wanted.len() < WANTED_MAX {
             self.wanted.push_back(id);
         }
@@ -63,7 +65,8 @@ impl Fetch {
         self.in_flight.as_ref().map(|read| read.places[0].segment.file_name())
     }
 
-    /// The next read, if none is in flight and a request waits. `last` is the last entry that was written.
+    /// The next read, if none is in flight and a request waits. `last` is the last entry that was
+    /// written.
     pub(super) fn next(&mut self, places: &Places, last: LogIndex) -> Option<DiskOp> {
         while self.in_flight.is_none() {
             let id = self.wanted.pop_front()?;
@@ -98,18 +101,23 @@ impl Read {
         DiskOp::Read { file: first.segment.file_name(), offset, len: end - offset }
     }
 
-    /// The entries of these frames, always including the requested one. A frame after the first may not be on the disk yet. So bytes
-    /// that are no frame end the list, and do not count as damage.
+    /// The entries of these frames, always including the requested one. A frame after the first may
+    /// not be on the disk yet. So bytes that are no frame end the list, and do not count as damage.
     fn decode(&self, bytes: &[u8]) -> Vec<StoredEntry> {
         let mut entries = Vec::new();
         for place in &self.places {
-            let from = usize::try_from(place.cursor.offset - self.places[0].cursor.offset).unwrap_or(usize::MAX);
+            let from = usize::try_from(place.cursor.offset - self.places[0].cursor.offset)
+                .unwrap_or(usize::MAX);
             match Reader::at(place.cursor).next(bytes.get(from..).unwrap_or_default()) {
                 Step::Complete(frame) | Step::Damaged(frame) => add(&mut entries, frame),
                 Step::Incomplete { .. } | Step::Invalid(_) => break,
             }
         }
-        if entries.iter().any(|entry| entry.id == self.id) { entries } else { vec![StoredEntry { id: self.id, payload: None }] }
+        if entries.iter().any(|entry| entry.id == self.id) {
+            entries
+        } else {
+            vec![StoredEntry { id: self.id, payload: None }]
+        }
     }
 }
 
@@ -123,7 +131,10 @@ fn add(entries: &mut Vec<StoredEntry>, frame: Frame) {
                 cut_after(entries, last);
                 continue;
             }
-            Record::Intact(_) | Record::HardState(_) | Record::Purge { .. } | Record::Sealed { .. } => continue,
+            Record::Intact(_)
+            | Record::HardState(_)
+            | Record::Purge { .. }
+            | Record::Sealed { .. } => continue,
         };
         // A truncation may be in a frame without entries, and such a frame is not read here.
         cut_after(entries, stored.id.index.prev());
@@ -131,7 +142,8 @@ fn add(entries: &mut Vec<StoredEntry>, frame: Frame) {
     }
 }
 
-/// Removes the entries after `last`. Indexes ascend, so only the end of the list is checked. Usually there is nothing to remove.
+/// Removes the entries after `last`. Indexes ascend, so only the end of the list is checked.
+/// Usually there is nothing to remove.
 fn cut_after(entries: &mut Vec<StoredEntry>, last: LogIndex) {
     while entries.pop_if(|entry| entry.id.index > last).is_some() {}
 }
@@ -173,7 +185,9 @@ mod tests {
 
     fn ids(fetched: Fetched) -> Vec<(LogId, bool)> {
         match fetched {
-            Fetched::Entries(entries) => entries.into_iter().map(|entry| (entry.id, entry.payload.is_some())).collect(),
+            Fetched::Entries(entries) => {
+                entries.into_iter().map(|entry| (entry.id, entry.payload.is_some())).collect()
+            }
             Fetched::Again(op) => panic!("{op:?}"),
         }
     }
@@ -186,25 +200,40 @@ mod tests {
         for id in [LogId::new(2, 3), LogId::new(2, 4), LogId::new(2, 3)] {
             fetch.want(id);
         }
-        let read = |offset, len: usize| DiskOp::Read { file: SEGMENT.file_name(), offset, len: len as u64 };
+        let read = |offset, len: usize| DiskOp::Read {
+            file: SEGMENT.file_name(),
+            offset,
+            len: len as u64,
+        };
         assert_eq!(fetch.next(&places, LogIndex(u64::MAX)), Some(read(512, both.len())));
-        assert!(fetch.file().is_some() && fetch.next(&places, LogIndex(u64::MAX)).is_none(), "one at a time");
+        assert!(
+            fetch.file().is_some() && fetch.next(&places, LogIndex(u64::MAX)).is_none(),
+            "one at a time"
+        );
         fetch.want(LogId::new(2, 3));
-        let all = [(1, 1), (1, 2), (2, 3), (2, 4), (2, 5)].map(|(term, index)| (LogId::new(term, index), true));
+        let all = [(1, 1), (1, 2), (2, 3), (2, 4), (2, 5)]
+            .map(|(term, index)| (LogId::new(term, index), true));
         assert_eq!(ids(fetch.clone().done(&both)), all);
         assert_eq!(ids(fetch.done(&first)), all[..3], "the second may not be written yet");
-        assert_eq!(fetch.next(&places, LogIndex(u64::MAX)), Some(read(512 + first.len() as u64, second.len())));
+        assert_eq!(
+            fetch.next(&places, LogIndex(u64::MAX)),
+            Some(read(512 + first.len() as u64, second.len()))
+        );
         assert_eq!(ids(fetch.done(&second)), all[3..]);
         assert_eq!(fetch.next(&places, LogIndex(u64::MAX)), None, "nobody was noted twice");
     }
 
-    /// A frame of an earlier leader, a frame with only a truncation, and a frame with new entries. The one in the middle is
-    /// not decoded.
+    /// A frame of an earlier leader, a frame with only a truncation, and a frame with new entries.
+    /// The one in the middle is not decoded.
     #[test]
     fn what_was_truncated_between_two_frames_is_left_out() {
         let mut at = Cursor::first(&FileHeader::first(Identity::default(), SEGMENT));
         let (mut places, mut bytes) = (Places::default(), Vec::new());
-        for items in [vec![append(1, 1..=4)], vec![Persist::Truncate { last: LogIndex(2) }], vec![append(2, 3..=3)]] {
+        for items in [
+            vec![append(1, 1..=4)],
+            vec![Persist::Truncate { last: LogIndex(2) }],
+            vec![append(2, 3..=3)],
+        ] {
             let cursor = at;
             let frame = FrameWriter::default().encode(&mut at, IoId::default(), items.iter());
             places.note(Place { segment: SEGMENT, cursor, len: frame.len() as u64 }, items.iter());
@@ -213,7 +242,10 @@ mod tests {
         let mut fetch = Fetch::default();
         fetch.want(LogId::new(1, 2));
         fetch.next(&places, LogIndex(u64::MAX));
-        assert_eq!(ids(fetch.done(&bytes)), [(1, 1), (1, 2), (2, 3)].map(|(term, index)| (LogId::new(term, index), true)));
+        assert_eq!(
+            ids(fetch.done(&bytes)),
+            [(1, 1), (1, 2), (2, 3)].map(|(term, index)| (LogId::new(term, index), true))
+        );
     }
 
     #[test]
@@ -221,15 +253,24 @@ mod tests {
         let (places, [first, second]) = frames();
         let rotten = {
             let mut bytes = [&first[..], &second].concat();
-            *bytes[..first.len()].iter_mut().rfind(|byte| **byte == 3).expect("of the third entry") ^= 1;
+            *bytes[..first.len()]
+                .iter_mut()
+                .rfind(|byte| **byte == 3)
+                .expect("of the third entry") ^= 1;
             Bytes::from(bytes)
         };
         let ids_of = |entries: &[(u64, u64, bool)]| -> Vec<_> {
-            entries.iter().map(|(term, index, is_whole)| (LogId::new(*term, *index), *is_whole)).collect()
+            entries
+                .iter()
+                .map(|(term, index, is_whole)| (LogId::new(*term, *index), *is_whole))
+                .collect()
         };
         let lost = ids_of(&[(1, 1, false)]);
         for (bytes, found) in [
-            (rotten, ids_of(&[(1, 1, true), (1, 2, true), (2, 3, false), (2, 4, true), (2, 5, true)])),
+            (
+                rotten,
+                ids_of(&[(1, 1, true), (1, 2, true), (2, 3, false), (2, 4, true), (2, 5, true)]),
+            ),
             (second, lost.clone()), // a frame of another place
             (first.slice(..first.len() - 1), lost.clone()),
             (Bytes::new(), lost),
@@ -237,7 +278,9 @@ mod tests {
             let mut fetch = Fetch::default();
             fetch.want(LogId::new(1, 1));
             let read = fetch.next(&places, LogIndex(u64::MAX));
-            assert!(matches!(fetch.done(&bytes), Fetched::Again(again) if Some(&again) == read.as_ref()));
+            assert!(
+                matches!(fetch.done(&bytes), Fetched::Again(again) if Some(&again) == read.as_ref())
+            );
             assert_eq!(ids(fetch.clone().done(&bytes)), found);
             assert_eq!(ids(fetch.done(&first)).len(), 3, "the medium is well");
         }
@@ -254,6 +297,9 @@ mod tests {
         places.purge(LogIndex(3));
         fetch.want(LogId::new(1, 1));
         fetch.want(LogId::new(2, 4));
-        assert!(matches!(fetch.next(&places, LogIndex(u64::MAX)), Some(DiskOp::Read { offset, .. }) if offset > 512));
+        assert!(matches!(
+            fetch.next(&places, LogIndex(u64::MAX)),
+            Some(DiskOp::Read { offset, .. }) if offset > 512
+        ));
     }
 }

@@ -1,8 +1,8 @@
 //! Version 1 of the write-ahead log: the layout of every byte. Pure functions over bytes.
 //!
-//! A log is a folder of *segments*, `wal-<base index>-<unique id>.log` with 16 lower-case hex digits each. The base index is the index
-//! after the log's last entry when the segment was made. Unique ids ascend. Integers are little-endian, checksums are CRC-32C,
-//! reserved bytes are zero.
+//! A log is a folder of *segments*, `wal-<base index>-<unique id>.log` with 16 lower-case hex
+//! digits each. The base index is the index after the log's last entry when the segment was made.
+//! Unique ids ascend. Integers are little-endian, checksums are CRC-32C, reserved bytes are zero.
 //!
 //! ```text
 //! A segment is a sequence of sectors of 512 bytes:
@@ -57,33 +57,37 @@
 //! the first record of its file: see [`super::snapshot`].
 //! ```
 //!
-//! *A segment with its final name is complete.* It is made as `wal-<base index>-<unique id>.new`: its space is reserved,
-//! and its header is written and synced. Only then is it renamed. So a segment without a header, or shorter than its header
-//! says, was damaged later. All frames of a segment are synced before the next segment is made. A backup is also named like
-//! an unfinished segment. It holds a copy of the log's last frame while a recovery writes that frame again.
+//! *A segment with its final name is complete.* It is made as `wal-<base index>-<unique id>.new`:
+//! its space is reserved, and its header is written and synced. Only then is it renamed. So a
+//! segment without a header, or shorter than its header says, was damaged later. All frames of a
+//! segment are synced before the next segment is made. A backup is also named like an unfinished
+//! segment. It holds a copy of the log's last frame while a recovery writes that frame again.
 //!
-//! *The header of a segment records the log's state when the segment was made*: term, vote and the last purged entry. So no
-//! earlier segment is needed for them. Segments whose entries are all purged or truncated are removed as whole files.
+//! *The header of a segment records the log's state when the segment was made*: term, vote and the
+//! last purged entry. So no earlier segment is needed for them. Segments whose entries are all
+//! purged or truncated are removed as whole files.
 //!
-//! *A seal closes a segment*: its last frame names the next segment. It is written after the next segment has its name and
-//! before the first frame there. Without the seal, a log whose newest segment is lost would look like a shorter log. No
-//! frame chains to the seal. The next segment's first frame has the same sequence number as the seal and follows the same
-//! frame.
+//! *A seal closes a segment*: its last frame names the next segment. It is written after the next
+//! segment has its name and before the first frame there. Without the seal, a log whose newest
+//! segment is lost would look like a shorter log. No frame chains to the seal. The next segment's
+//! first frame has the same sequence number as the seal and follows the same frame.
 //!
-//! *A batch is one frame, and a frame is all or nothing.* The frame header's checksum covers the checksum of the record
-//! headers, and these hold the checksums of the payloads. So one number verifies the whole frame, and the next frame chains
-//! to it. A trailer with a second checksum over everything would add nothing. The checksum of a single record header only
-//! shows which one is damaged.
+//! *A batch is one frame, and a frame is all or nothing.* The frame header's checksum covers the
+//! checksum of the record headers, and these hold the checksums of the payloads. So one number
+//! verifies the whole frame, and the next frame chains to it. A trailer with a second checksum over
+//! everything would add nothing. The checksum of a single record header only shows which one is
+//! damaged.
 //!
-//! *Identifiers lie apart from payloads*, each under checksums of their own. A damaged payload costs one entry's content, but not its
-//! term and index. The chain continues after it.
+//! *Identifiers lie apart from payloads*, each under checksums of their own. A damaged payload
+//! costs one entry's content, but not its term and index. The chain continues after it.
 //!
-//! *A frame begins at a sector*, because a write must not touch a sector that holds acknowledged bytes. The power may fail
-//! while that sector is rewritten.
+//! *A frame begins at a sector*, because a write must not touch a sector that holds acknowledged
+//! bytes. The power may fail while that sector is rewritten.
 //!
-//! *Each sector of a frame ends in the frame's stamp.* The stamp is never 0. The reader computes it from chain and sequence
-//! number, before it reads the frame. A sector without the stamp was not written to its end. This tells a torn write from
-//! rot; see [`super::recovery`]. The stamps decide only if the checksums of a frame do not match.
+//! *Each sector of a frame ends in the frame's stamp.* The stamp is never 0. The reader computes it
+//! from chain and sequence number, before it reads the frame. A sector without the stamp was not
+//! written to its end. This tells a torn write from rot; see [`super::recovery`]. The stamps decide
+//! only if the checksums of a frame do not match.
 //!
 //! *A later version* keeps magic, version and checksum of the file header in their places.
 
@@ -105,11 +109,12 @@ pub const STAMP_BYTES: usize = 4;
 pub const FRAME_HEADER_BYTES: usize = 64;
 /// Bytes of a record header.
 pub const RECORD_HEADER_BYTES: usize = 32;
-/// Upper limit for the record headers and payloads of one frame. The writer never exceeds it, and the reader refuses larger
-/// frames.
+/// Upper limit for the record headers and payloads of one frame. The writer never exceeds it, and
+/// the reader refuses larger frames.
 pub const FRAME_BODY_BYTES_MAX: u64 = 1 << 30;
 
-const _: () = assert!(FRAME_HEADER_BYTES <= SECTOR_ROOM_BYTES, "a frame header must not cross a sector");
+const _: () =
+    assert!(FRAME_HEADER_BYTES <= SECTOR_ROOM_BYTES, "a frame header must not cross a sector");
 
 const FILE_MAGIC: &[u8; 8] = b"SQUALWAL";
 const FRAME_MAGIC: &[u8; 4] = b"SQFR";
@@ -128,7 +133,8 @@ pub const KIND_TRUNCATE: u8 = 5;
 pub const KIND_PURGE: u8 = 7;
 /// Kind of a record that closes a segment.
 pub const KIND_SEALED: u8 = 8;
-/// Upper limit of indexes and terms. No log reaches it, and counting on from a lower number cannot overflow.
+/// Upper limit of indexes and terms. No log reaches it, and counting on from a lower number cannot
+/// overflow.
 pub const NUMBERS_END: u64 = 1 << 63;
 /// Flag of a hard state: a vote was cast.
 pub const FLAG_VOTE: u8 = 1;
@@ -209,7 +215,8 @@ impl SegmentId {
     }
 
     fn parse_numbers(name: &FileName, ending: &str) -> Option<Self> {
-        super::numbered::parse("wal-", name, ending).map(|[base, unique]| Self { base: LogIndex(base), unique })
+        super::numbered::parse("wal-", name, ending)
+            .map(|[base, unique]| Self { base: LogIndex(base), unique })
     }
 }
 
@@ -300,7 +307,8 @@ impl FileHeader {
         if version > VERSION {
             return Err(HeaderFault::Newer(version));
         }
-        let me = Peer { node: NodeId(u64_at(sector, 24)), incarnation: Incarnation(u32_at(sector, 32)) };
+        let me =
+            Peer { node: NodeId(u64_at(sector, 24)), incarnation: Incarnation(u32_at(sector, 32)) };
         let header = Self {
             identity: Identity { cluster: ClusterId(u64_at(sector, 16)), me },
             segment: SegmentId { base: LogIndex(u64_at(sector, 40)), unique: u64_at(sector, 48) },
@@ -314,10 +322,15 @@ impl FileHeader {
             purged: LogId::new(u64_at(sector, 104), u64_at(sector, 96)),
             file_bytes: u64_at(sector, 112),
         };
-        // Version 0, another sector size, reserved bytes in use, or absurd numbers: no release writes such a header.
+        // Version 0, another sector size, reserved bytes in use, or absurd numbers: no release
+        // writes such a header.
         let (base, purged) = (header.segment.base.0, header.purged);
         let numbers = base | purged.index.0 | purged.term.0 | header.hard_state.term.0;
-        if header.encode() == *sector && base > 0 && numbers < NUMBERS_END { Ok(header) } else { Err(HeaderFault::Damaged) }
+        if header.encode() == *sector && base > 0 && numbers < NUMBERS_END {
+            Ok(header)
+        } else {
+            Err(HeaderFault::Damaged)
+        }
     }
 }
 
@@ -342,7 +355,8 @@ impl Cursor {
         Self { seed, offset: SECTOR_BYTES as u64, chain: header.chain, sequence: header.sequence }
     }
 
-    /// The stamp at the end of every sector of the next frame. It is never 0, because unwritten sectors hold zeros.
+    /// The stamp at the end of every sector of the next frame. It is never 0, because unwritten
+    /// sectors hold zeros.
     #[must_use]
     pub fn stamp(&self) -> u32 {
         let mut bytes = [0; 12];
@@ -354,7 +368,9 @@ impl Cursor {
     /// Ends every sector of the frame at this place with its stamp.
     pub(super) fn restamp(&self, frame: &mut [u8]) {
         let stamp = self.stamp().to_le_bytes();
-        frame.chunks_exact_mut(SECTOR_BYTES).for_each(|sector| sector[SECTOR_ROOM_BYTES..].copy_from_slice(&stamp));
+        frame
+            .chunks_exact_mut(SECTOR_BYTES)
+            .for_each(|sector| sector[SECTOR_ROOM_BYTES..].copy_from_slice(&stamp));
     }
 
     /// The place after a frame that begins here.
@@ -395,7 +411,8 @@ impl FrameHeader {
         (out, checksum)
     }
 
-    /// Writes the header into its place, word by word as [`RecordHeader::encode_into`] does. Returns its checksum.
+    /// Writes the header into its place, word by word as [`RecordHeader::encode_into`] does.
+    /// Returns its checksum.
     pub(super) fn encode_into(&self, seed: u32, out: &mut [u8; FRAME_HEADER_BYTES]) -> u32 {
         put(out, 8, seeded(seed, self.sequence).to_le_bytes());
         put(out, 16, (u64::from(self.chain) | u64::from(self.records) << 32).to_le_bytes());
@@ -486,12 +503,17 @@ impl RecordHeader {
         out
     }
 
-    /// Writes the header into its place, word by word. The caller must not copy it at once. A read that is larger than the
-    /// writes just before it stalls the processor, here for longer than all other work takes.
+    /// Writes the header into its place, word by word. The caller must not copy it at once. A read
+    /// that is larger than the writes just before it stalls the processor, here for longer than all
+    /// other work takes.
     pub(super) fn encode_into(&self, out: &mut [u8; RECORD_HEADER_BYTES]) {
         let kind = u32::from(self.kind) | u32::from(self.flags) << 8;
         put(out, 0, (u64::from(kind) << 32).to_le_bytes());
-        put(out, 8, (u64::from(self.payload_bytes) | u64::from(self.payload_checksum) << 32).to_le_bytes());
+        put(
+            out,
+            8,
+            (u64::from(self.payload_bytes) | u64::from(self.payload_checksum) << 32).to_le_bytes(),
+        );
         put(out, 16, self.index.to_le_bytes());
         put(out, 24, self.term.to_le_bytes());
         let checksum = crc32c(&out[4..]);

@@ -1,7 +1,8 @@
-//! Shows the content of a segment frame by frame, for people. It continues after damage, where a recovery would stop.
+//! Shows the content of a segment frame by frame, for people. It continues after damage, where a
+//! recovery would stop.
 //!
-//! A [`Walk`] keeps at most one frame in memory and judges nothing. A [`DryRun`](super::recovery::DryRun) tells what a boot
-//! would do with the folder.
+//! A [`Walk`] keeps at most one frame in memory and judges nothing. A
+//! [`DryRun`](super::recovery::DryRun) tells what a boot would do with the folder.
 //!
 //! Not here: access to files, and messages for people (the `squall` binary).
 
@@ -35,7 +36,8 @@ pub struct Place {
     pub end: u64,
     /// The defect of the frame that begins there.
     pub fault: Fault,
-    /// True if that frame was written to its end. If not, and if no frame follows, a power loss may be the cause.
+    /// True if that frame was written to its end. If not, and if no frame follows, a power loss may
+    /// be the cause.
     pub written: bool,
     /// True if an intact frame follows.
     pub followed: bool,
@@ -109,10 +111,12 @@ impl Walk {
         self.phase = match std::mem::replace(&mut self.phase, InspectPhase::Done) {
             InspectPhase::Header => Self::header(bytes, &mut found),
             InspectPhase::Frames { reader, .. } => self.frames(reader, bytes, &mut found),
-            InspectPhase::Searching { reader, place, at } => match self.search(reader, place, at, bytes, &mut found) {
-                Ok((later, rest)) => self.frames(later, rest, &mut found),
-                Err(phase) => phase,
-            },
+            InspectPhase::Searching { reader, place, at } => {
+                match self.search(reader, place, at, bytes, &mut found) {
+                    Ok((later, rest)) => self.frames(later, rest, &mut found),
+                    Err(phase) => phase,
+                }
+            }
             InspectPhase::Done => InspectPhase::Done,
         };
     }
@@ -130,7 +134,12 @@ impl Walk {
         }
     }
 
-    fn frames(&self, mut reader: Reader, mut bytes: &[u8], found: &mut impl FnMut(Found)) -> InspectPhase {
+    fn frames(
+        &self,
+        mut reader: Reader,
+        mut bytes: &[u8],
+        found: &mut impl FnMut(Found),
+    ) -> InspectPhase {
         loop {
             let offset = reader.offset();
             let (fault, written) = match reader.next(bytes) {
@@ -159,7 +168,8 @@ impl Walk {
         }
     }
 
-    /// Searches for a later frame. Returns a reader at that frame and the bytes from there on, or the next phase.
+    /// Searches for a later frame. Returns a reader at that frame and the bytes from there on, or
+    /// the next phase.
     fn search<'a>(
         &self,
         reader: Reader,

@@ -1,11 +1,13 @@
-//! The log store: one ordered stream of values that must survive a crash, written as operations on files.
+//! The log store: one ordered stream of values that must survive a crash, written as operations on
+//! files.
 //!
-//! A [`wal::Wal`] performs no I/O. It takes [`Persist`](crate::entry::Persist) values and the results of operations, and
-//! returns the next operations. The gap between any two operations is a crash point. At boot it reads the folder through
-//! the same operations and reports the log.
+//! A [`wal::Wal`] performs no I/O. It takes [`Persist`](crate::entry::Persist) values and the
+//! results of operations, and returns the next operations. The gap between any two operations is a
+//! crash point. At boot it reads the folder through the same operations and reports the log.
 //!
-//! The log is a chain of *segments*. Frames are appended to the newest segment. When it is full, the next one is made. The
-//! oldest segments are removed as soon as nothing in them is needed any more.
+//! The log is a chain of *segments*. Frames are appended to the newest segment. When it is full,
+//! the next one is made. The oldest segments are removed as soon as nothing in them is needed any
+//! more.
 //!
 //! Guarantees:
 //!
@@ -14,9 +16,10 @@
 //! - Damage to durable values is reported and never cut away.
 //!
 //! Not here: the meaning of the values ([`crate::core`]), the disk that executes the operations.
-//! Read next: [`mod@format`] for the bytes; [`reader`] and [`recovery`] for their check after a crash; [`wal`] for writing;
-//! [`places`] for finding entries again; `mending` for damaged ones; [`inspect`] and [`repair`] for tools that examine a log;
-//! [`revival`] for a new cluster that begins with one; [`log_store`] for a user's store in the place of the segments.
+//! Read next: [`mod@format`] for the bytes; [`reader`] and [`recovery`] for their check after a
+//! crash; [`wal`] for writing; [`places`] for finding entries again; `mending` for damaged ones;
+//! [`inspect`] and [`repair`] for tools that examine a log; [`revival`] for a new cluster that
+//! begins with one; [`log_store`] for a user's store in the place of the segments.
 
 use self::snapshot::SnapshotHeader;
 use crate::config::{Config, Limits, Log, PIECE_BYTES_MAX};
@@ -93,16 +96,18 @@ pub struct Identity {
 pub struct Options {
     /// The owner of the log.
     pub identity: Identity,
-    /// Size at which a segment ends. A frame that does not fit begins the next segment. A frame larger than that gets a
-    /// segment of its own.
+    /// Size at which a segment ends. A frame that does not fit begins the next segment. A frame
+    /// larger than that gets a segment of its own.
     pub segment_bytes: u64,
     /// True if a segment's space is reserved when it is made.
     pub preallocate: bool,
-    /// Upper limit of the reserved bytes that are zeroed at once, ahead of small frames. 0 disables zeroing.
+    /// Upper limit of the reserved bytes that are zeroed at once, ahead of small frames. 0 disables
+    /// zeroing.
     pub zero_ahead_bytes: u64,
     /// True if a new log begins in a folder without one. Otherwise the missing log counts as lost.
     pub initialize: bool,
-    /// Upper limit of the payload bytes that a recovery keeps in memory. It keeps those of the newest entries.
+    /// Upper limit of the payload bytes that a recovery keeps in memory. It keeps those of the
+    /// newest entries.
     pub cache_bytes: u64,
     /// The most bytes that a recovery or a repair reads at once.
     pub piece_bytes: u64,
@@ -148,7 +153,8 @@ impl From<&Config> for Options {
 
 /// Receives the operations that the store starts, in order.
 ///
-/// A vector collects them, which suits tests. A node forwards each one at once, which saves two moves per operation.
+/// A vector collects them, which suits tests. A node forwards each one at once, which saves two
+/// moves per operation.
 pub trait Output {
     /// Takes the next operation.
     fn start(&mut self, op: OpId, what: DiskOp);
@@ -164,7 +170,8 @@ impl Output for Vec<(OpId, DiskOp)> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[expect(clippy::large_enum_variant, reason = "the large one is sent once in a boot")]
 pub enum StoreEvent {
-    /// The disk was read, repaired where that is safe, and synced. Sent once, before all other events except a failure.
+    /// The disk was read, repaired where that is safe, and synced. Sent once, before all other
+    /// events except a failure.
     Recovered(Recovered),
     /// Everything up to this id is durable.
     Durable(IoId),
@@ -181,10 +188,12 @@ pub struct Recovered {
     pub hard_state: HardState,
     /// The last entry that was purged from the log's head; index 0 if none was.
     pub purged: LogId,
-    /// The snapshot that has the purged entries, as the log names it. Earlier releases did not name it.
+    /// The snapshot that has the purged entries, as the log names it. Earlier releases did not name
+    /// it.
     pub published: Option<Box<SnapshotHeader>>,
-    /// The entries after it. Only identifiers are in memory for damaged entries, and for the oldest ones if the cache is too small.
-    /// Damaged entries have intact identifiers, so the node still votes by them.
+    /// The entries after it. Only identifiers are in memory for damaged entries, and for the oldest
+    /// ones if the cache is too small. Damaged entries have intact identifiers, so the node still
+    /// votes by them.
     pub log: LogView,
     /// Bytes of an unfinished write after the last whole frame. They were overwritten with zeros.
     pub torn_bytes: u64,
@@ -199,10 +208,15 @@ pub struct Recovered {
 }
 
 impl Recovered {
-    /// Takes the snapshots from a later listing, if the log has just begun. A snapshot store may have been seeded since.
+    /// Takes the snapshots from a later listing, if the log has just begun. A snapshot store may
+    /// have been seeded since.
     pub(crate) fn adopt_seed(&mut self, files: &[(FileName, u64)]) {
         if self.snapshots.is_empty() && self.log.last() == LogId::default() {
-            self.snapshots.extend(files.iter().filter_map(|(file, bytes)| Some((snapshot::parse_name(file)?, *bytes))));
+            self.snapshots.extend(
+                files
+                    .iter()
+                    .filter_map(|(file, bytes)| Some((snapshot::parse_name(file)?, *bytes))),
+            );
         }
     }
 

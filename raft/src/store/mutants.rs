@@ -1,4 +1,5 @@
-//! Faulty replacements for correct code, called beside it. Compiled only with the feature `mutants`.
+//! Faulty replacements for correct code, called beside it. Compiled only with the feature
+//! `mutants`.
 //!
 //! Not here: the catalogue of mutants (`sim/docs/mutants.md`).
 
@@ -8,7 +9,8 @@ use super::{Options, SECTOR};
 use crate::mutants::Mutant;
 use crate::process::DiskOp;
 
-/// `EntriesNotSynced`: frames without term and vote are not synced. `LastFrameNotSynced`: the last frame of a segment is not synced.
+/// `EntriesNotSynced`: frames without term and vote are not synced. `LastFrameNotSynced`: the last
+/// frame of a segment is not synced.
 pub(super) fn write(op: DiskOp, options: &Options, has_hard_state: bool, end: u64) -> DiskOp {
     let skips_sync = match options.bug {
         Some(Mutant::EntriesNotSynced) => !has_hard_state,
@@ -25,16 +27,23 @@ pub(crate) fn without_sync(op: DiskOp) -> DiskOp {
     }
 }
 
-/// `SegmentNamedEarly`: a segment is made under its final name. `FolderNotSynced`: the folder is not synced after a segment was made.
+/// `SegmentNamedEarly`: a segment is made under its final name. `FolderNotSynced`: the folder is
+/// not synced after a segment was made.
 pub(super) fn make(ops: VecDeque<DiskOp>, options: &Options) -> VecDeque<DiskOp> {
     match options.bug {
-        Some(Mutant::FolderNotSynced) => ops.into_iter().filter(|op| *op != DiskOp::SyncDir).collect(),
+        Some(Mutant::FolderNotSynced) => {
+            ops.into_iter().filter(|op| *op != DiskOp::SyncDir).collect()
+        }
         Some(Mutant::SegmentNamedEarly) => {
-            let name = ops.iter().find_map(|op| if let DiskOp::Rename { to, .. } = op { Some(to.clone()) } else { None });
+            let name = ops.iter().find_map(|op| {
+                if let DiskOp::Rename { to, .. } = op { Some(to.clone()) } else { None }
+            });
             let named = |op| match (op, name.clone()) {
                 (DiskOp::Create { .. }, Some(file)) => Some(DiskOp::Create { file }),
                 (DiskOp::Allocate { len, .. }, Some(file)) => Some(DiskOp::Allocate { file, len }),
-                (DiskOp::WriteSync { file: new, offset, bytes }, Some(file)) if new.0.ends_with(".new") => {
+                (DiskOp::WriteSync { file: new, offset, bytes }, Some(file))
+                    if new.0.ends_with(".new") =>
+                {
                     Some(DiskOp::WriteSync { file, offset, bytes })
                 }
                 (DiskOp::Rename { .. }, _) => None,

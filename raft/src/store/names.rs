@@ -1,12 +1,15 @@
-//! The owner of each file in a log's folder, judged by its name: the log, somebody else, or unknown.
+//! The owner of each file in a log's folder, judged by its name: the log, somebody else, or
+//! unknown.
 //!
-//! A log may have a volume of its own, and people open its folder with many tools. File systems and tools leave files
-//! there. No list of such names would ever be complete, so one rule tells which files are harmless.
+//! A log may have a volume of its own, and people open its folder with many tools. File systems and
+//! tools leave files there. No list of such names would ever be complete, so one rule tells which
+//! files are harmless.
 //!
-//! *Every release names its files with lower-case letters, digits, `-` and `.`. Each name begins with a letter, has an
-//! ending and contains a number.* A file with another name is ignored (`lost+found`, `.DS_Store`, `desktop.ini`), unless
-//! the name looks like a damaged or changed name of a segment. A file that follows the rule and is no segment may belong to
-//! a later release, so the log is refused.
+//! *Every release names its files with lower-case letters, digits, `-` and `.`. Each name begins
+//! with a letter, has an ending and contains a number.* A file with another name is ignored
+//! (`lost+found`, `.DS_Store`, `desktop.ini`), unless the name looks like a damaged or changed name
+//! of a segment. A file that follows the rule and is no segment may belong to a later release, so
+//! the log is refused.
 //!
 //! Not here: whether the segments belong together ([`super::recovery`]).
 
@@ -33,18 +36,21 @@ pub enum Owner {
     Reserve,
     /// A file of somebody else. It cannot matter to the log.
     Foreign,
-    /// A hidden file of somebody else, with a name made from a segment's. Editors, file managers and copy tools leave such
-    /// files. It cannot matter beside a log. In a folder without segments it may be all that is left of one.
+    /// A hidden file of somebody else, with a name made from a segment's. Editors, file managers
+    /// and copy tools leave such files. It cannot matter beside a log. In a folder without segments
+    /// it may be all that is left of one.
     Hidden,
     /// Either a damaged name or a file of a later release.
     Unknown,
     /// A whole snapshot that a boot was renaming.
     SnapshotAside(LogId),
-    /// One of the two files in which a node keeps its identity and its memory of the other members. The log does not need them.
+    /// One of the two files in which a node keeps its identity and its memory of the other members.
+    /// The log does not need them.
     Identity,
 }
 
-/// The names of the identity files. They contain no number, so that older releases take them for foreign files and still start.
+/// The names of the identity files. They contain no number, so that older releases take them for
+/// foreign files and still start.
 pub const IDENTITY_NAMES: [&str; 2] = ["identity-a", "identity-b"];
 
 impl Owner {
@@ -54,7 +60,9 @@ impl Owner {
     /// use squall_raft::store::names::Owner;
     ///
     /// assert_eq!(Owner::of(&"lost+found".into()), Owner::Foreign);
-    /// assert_eq!(Owner::of(&"wal-0000000000000001-0000000100000001.log.bak".into()), Owner::Unknown);
+    /// assert_eq!(
+    ///     Owner::of(&"wal-0000000000000001-0000000100000001.log.bak".into()), Owner::Unknown
+    /// );
     /// ```
     #[must_use]
     pub fn of(file: &FileName) -> Self {
@@ -90,14 +98,15 @@ impl Owner {
 /// No segment has these numbers.
 const RESERVE: SegmentId = SegmentId { base: LogIndex(0), unique: 0 };
 
-/// The name of the file that sets room aside. It is one of an unfinished segment, which every release removes at a start.
+/// The name of the file that sets room aside. It is one of an unfinished segment, which every
+/// release removes at a start.
 #[must_use]
 pub fn reserve_name() -> FileName {
     RESERVE.unfinished_name()
 }
 
-/// Returns whether the name contains the beginning or the ending of a segment's name. One of them remains if a single byte changes, or
-/// if anything after the beginning is cut off or added.
+/// Returns whether the name contains the beginning or the ending of a segment's name. One of them
+/// remains if a single byte changes, or if anything after the beginning is cut off or added.
 fn resembles_segment(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
     ["wal", ".log", ".new"].iter().any(|part| name.contains(part))
@@ -152,10 +161,19 @@ mod tests {
     #[test]
     fn what_may_be_of_a_later_release_or_a_changed_name_is_unknown() {
         let file = SEGMENT.file_name();
-        for name in ["notes-2.txt", "snapshot-0000000000000009.snap", "wal", "wal-1-5.log", "index.v2", "manifest.new"] {
+        for name in [
+            "notes-2.txt",
+            "snapshot-0000000000000009.snap",
+            "wal",
+            "wal-1-5.log",
+            "index.v2",
+            "manifest.new",
+        ] {
             assert_eq!(owner(name), Owner::Unknown, "{name}");
         }
-        for (before, behind) in [("", ".bak"), ("", "~"), ("Copy of ", ""), ("", " (1)"), ("", ".gz")] {
+        for (before, behind) in
+            [("", ".bak"), ("", "~"), ("Copy of ", ""), ("", " (1)"), ("", ".gz")]
+        {
             assert_eq!(owner(&format!("{before}{file}{behind}")), Owner::Unknown);
         }
         assert_eq!(owner(&file.0.to_uppercase()), Owner::Unknown);

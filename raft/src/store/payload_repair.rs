@@ -1,16 +1,18 @@
 //! Writes payloads that the disk has lost, as other members still have them.
 //!
-//! A payload is never written over the damaged bytes. Identifiers may be in the same sector, and a power loss could turn them into
-//! garbage. So the whole segment is written again, into a new file, which takes the old one's name when it is durable:
+//! A payload is never written over the damaged bytes. Identifiers may be in the same sector, and a
+//! power loss could turn them into garbage. So the whole segment is written again, into a new file,
+//! which takes the old one's name when it is durable:
 //!
 //! ```text
 //! read the segment, frame by frame, and fill in the payloads -> write the new file -> rename it -> sync the folder
 //! ```
 //!
-//! Every entry of the new file matches its checksum, unless a later one has taken its place in the log. So neither a wrong payload
-//! nor a read that went wrong gets into the log. If a payload is still missing, or a disk operation fails, everything stays as it
-//! was until more payloads arrive. The entries that stand in the way are reported as damaged, because the node may not know of them.
-//! Only a failed sync of the folder stops the store.
+//! Every entry of the new file matches its checksum, unless a later one has taken its place in the
+//! log. So neither a wrong payload nor a read that went wrong gets into the log. If a payload is
+//! still missing, or a disk operation fails, everything stays as it was until more payloads arrive.
+//! The entries that stand in the way are reported as damaged, because the node may not know of
+//! them. Only a failed sync of the folder stops the store.
 //!
 //! Only full segments are written again. The log closes the newest one first if it must.
 //! Not here: where the payloads come from ([`crate::core::repair`]).
@@ -108,7 +110,13 @@ impl Repairs {
     }
 
     /// The next operation, if none is in flight. `newest` is the segment that is being written.
-    pub(super) fn next(&mut self, places: &Places, closed: &Segments, newest: SegmentId, piece_bytes: u64) -> Next {
+    pub(super) fn next(
+        &mut self,
+        places: &Places,
+        closed: &Segments,
+        newest: SegmentId,
+        piece_bytes: u64,
+    ) -> Next {
         while let Some(index) = self.known.first_key_value().map(|(index, _)| *index)
             && !self.waits
             && !self.is_in_flight()
@@ -117,8 +125,12 @@ impl Repairs {
                 None => _ = self.known.remove(&index), // It was purged or truncated.
                 Some(place) if place.segment == newest => return Next::Close,
                 Some(place) => {
-                    let mut work =
-                        Work::on(place.segment, closed.seal_of(place.segment, newest), index, piece_bytes.min(PIECE_BYTES));
+                    let mut work = Work::on(
+                        place.segment,
+                        closed.seal_of(place.segment, newest),
+                        index,
+                        piece_bytes.min(PIECE_BYTES),
+                    );
                     work.writes = self.has_failed.then(VecDeque::new);
                     let read = work.read(SECTOR);
                     self.state = State::Works(Box::new(work));
@@ -129,9 +141,13 @@ impl Repairs {
         Next::Nothing
     }
 
-    /// Handles the completion of an operation. Returns the next one, or entries: with the payloads that are on the disk again, or
-    /// without payloads if they stand in the way.
-    pub(super) fn done(&mut self, result: Result<DiskReply, DiskError>, places: &Places) -> Result<DiskOp, Vec<StoredEntry>> {
+    /// Handles the completion of an operation. Returns the next one, or entries: with the payloads
+    /// that are on the disk again, or without payloads if they stand in the way.
+    pub(super) fn done(
+        &mut self,
+        result: Result<DiskReply, DiskError>,
+        places: &Places,
+    ) -> Result<DiskOp, Vec<StoredEntry>> {
         let mut work = match std::mem::take(&mut self.state) {
             State::Works(work) => work,
             State::Cleans(damaged) => return Err(damaged),
@@ -155,9 +171,19 @@ impl Repairs {
             }
             Err(Hopeless) => {
                 self.waits = true;
-                // Without a missing payload, the disk has failed or the damage is elsewhere. No payload will help then.
-                let first = self.known.get(&work.index).map(|entry| entry.id).filter(|_| work.missing.is_empty());
-                let damaged = work.missing.into_iter().chain(first).map(|id| StoredEntry { id, payload: None }).collect();
+                // Without a missing payload, the disk has failed or the damage is elsewhere. No
+                // payload will help then.
+                let first = self
+                    .known
+                    .get(&work.index)
+                    .map(|entry| entry.id)
+                    .filter(|_| work.missing.is_empty());
+                let damaged = work
+                    .missing
+                    .into_iter()
+                    .chain(first)
+                    .map(|id| StoredEntry { id, payload: None })
+                    .collect();
                 if was_read || work.writes.is_none() {
                     return Err(damaged);
                 }
@@ -193,14 +219,23 @@ impl Work {
         DiskOp::Read { file: self.segment.file_name(), offset: self.bytes.len() as u64, len }
     }
 
-    /// Takes the bytes after the known ones. Returns the next operation; `None` if nothing must be written.
-    fn take(&mut self, mut bytes: &[u8], known: &BTreeMap<LogIndex, Entry>, places: &Places) -> Result<Option<DiskOp>, Hopeless> {
+    /// Takes the bytes after the known ones. Returns the next operation; `None` if nothing must be
+    /// written.
+    fn take(
+        &mut self,
+        mut bytes: &[u8],
+        known: &BTreeMap<LogIndex, Entry>,
+        places: &Places,
+    ) -> Result<Option<DiskOp>, Hopeless> {
         let is_at_end = (bytes.len() as u64) < self.asked;
         let mut reader = match self.reader {
             Some(reader) => reader,
             None => {
                 let (sector, rest) = bytes.split_first_chunk::<SECTOR_BYTES>().ok_or(Hopeless)?;
-                let header = FileHeader::decode(sector).ok().filter(|header| header.segment == self.segment).ok_or(Hopeless)?;
+                let header = FileHeader::decode(sector)
+                    .ok()
+                    .filter(|header| header.segment == self.segment)
+                    .ok_or(Hopeless)?;
                 self.bytes.extend_from_slice(sector);
                 (self.file_bytes, bytes) = (header.file_bytes, rest);
                 Reader::new(&header)
@@ -229,10 +264,16 @@ impl Work {
             };
             self.last_io = frame.header.io;
             // An earlier read may have gone wrong although the medium is intact.
-            let found =
-                frame.records.iter().filter_map(|record| if let Record::Entry(entry) = record { Some(entry) } else { None });
+            let found = frame.records.iter().filter_map(|record| {
+                if let Record::Entry(entry) = record { Some(entry) } else { None }
+            });
             let found = found.filter(|entry| known.get(&entry.id.index) == Some(entry));
-            self.repaired.extend(found.map(|entry| StoredEntry { id: entry.id, payload: Some(entry.payload.clone()) }));
+            self.repaired.extend(
+                found.map(|entry| StoredEntry {
+                    id: entry.id,
+                    payload: Some(entry.payload.clone()),
+                }),
+            );
             let (whole, rest) = bytes.split_at(length(&frame));
             self.bytes.extend_from_slice(whole);
             bytes = rest;
@@ -241,10 +282,15 @@ impl Work {
         if self.missing.is_empty() { Ok(self.begin_to_write()) } else { Err(Hopeless) }
     }
 
-    /// Adds the seal, if it belongs at this position. It is the only frame that the log can make again by itself.
+    /// Adds the seal, if it belongs at this position. It is the only frame that the log can make
+    /// again by itself.
     fn seal_anew(&mut self, at: Cursor) -> Result<(), Hopeless> {
         let seal = self.seal.filter(|seal| seal.offset == at.offset).ok_or(Hopeless)?;
-        self.bytes.extend_from_slice(&FrameWriter::default().encode_seal(at, self.last_io, seal.next));
+        self.bytes.extend_from_slice(&FrameWriter::default().encode_seal(
+            at,
+            self.last_io,
+            seal.next,
+        ));
         self.writes.get_or_insert_default();
         Ok(())
     }
@@ -258,13 +304,22 @@ impl Work {
         known: &BTreeMap<LogIndex, Entry>,
         places: &Places,
     ) -> Result<(), Hopeless> {
-        // A purge names its snapshot in a payload. No member can supply that, and the log can be read without it.
-        let entries = frame.records.iter().map(|record| u32::from(matches!(record, Record::Damaged(_)))).sum::<u32>();
-        let (mut repaired, mut skipped) = (bytes[..length(frame)].to_vec(), frame.damaged - entries);
+        // A purge names its snapshot in a payload. No member can supply that, and the log can be
+        // read without it.
+        let entries = frame
+            .records
+            .iter()
+            .map(|record| u32::from(matches!(record, Record::Damaged(_))))
+            .sum::<u32>();
+        let (mut repaired, mut skipped) =
+            (bytes[..length(frame)].to_vec(), frame.damaged - entries);
         for (number, record) in frame.records.iter().enumerate() {
             let Record::Damaged(id) = record else { continue };
             let Some(entry) = known.get(&id.index).filter(|entry| entry.id == *id) else {
-                let holds = places.run(id.index, 0).first().is_some_and(|place| place.cursor.sequence == at.sequence);
+                let holds = places
+                    .run(id.index, 0)
+                    .first()
+                    .is_some_and(|place| place.cursor.sequence == at.sequence);
                 // Otherwise a later frame has another entry in its place.
                 self.missing.extend(holds.then_some(*id));
                 skipped += 1;

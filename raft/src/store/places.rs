@@ -1,7 +1,8 @@
 //! The places of entries on disk: for each index, the frame that holds its payload.
 //!
-//! Each frame with entries has one place, whatever their number. A frame that was shortened by a truncation keeps its place for the
-//! remaining entries. The entries after them have the place of a later frame.
+//! Each frame with entries has one place, whatever their number. A frame that was shortened by a
+//! truncation keeps its place for the remaining entries. The entries after them have the place of a
+//! later frame.
 //!
 //! Not here: reading them (`fetch`).
 
@@ -80,7 +81,8 @@ impl Places {
         }
         let segment = self.segments.back_mut().expect("there is one now");
         if segment.frames.last().is_none_or(|last| last.sequence != sequence) {
-            let sectors = u32::try_from(len / SECTOR_BYTES as u64).expect("a frame is much shorter");
+            let sectors =
+                u32::try_from(len / SECTOR_BYTES as u64).expect("a frame is much shorter");
             segment.frames.push(FrameSpan { first: index, sequence, offset, chain, sectors });
         }
     }
@@ -98,7 +100,8 @@ impl Places {
 
     /// Notes that the log's head was removed, up to and including `through`.
     pub fn purge(&mut self, through: LogIndex) {
-        self.first = LogIndex(through.0.saturating_add(1)); // Frames with correct checksums may hold absurd numbers.
+        // Frames with correct checksums may hold absurd numbers.
+        self.first = LogIndex(through.0.saturating_add(1));
         let count = self.segments.partition_point(|segment| segment.holds_from(self.first));
         self.segments.drain(..count.saturating_sub(1));
     }
@@ -108,12 +111,17 @@ impl Places {
         self.segments.len()
     }
 
-    /// The frames of an entry and of those after it, as one piece of a file with at most `bytes_max` bytes. The first frame is always
-    /// included. Empty if the entry was not written or was purged.
+    /// The frames of an entry and of those after it, as one piece of a file with at most
+    /// `bytes_max` bytes. The first frame is always included. Empty if the entry was not written or
+    /// was purged.
     #[must_use]
     pub fn run(&self, index: LogIndex, bytes_max: u64) -> Vec<Place> {
         let count = self.segments.partition_point(|segment| segment.holds_from(index));
-        let Some(segment) = count.checked_sub(1).and_then(|at| self.segments.get(at)).filter(|_| index >= self.first) else {
+        let Some(segment) = count
+            .checked_sub(1)
+            .and_then(|at| self.segments.get(at))
+            .filter(|_| index >= self.first)
+        else {
             return Vec::new();
         };
         let from = segment.count_up_to(index) - 1;
@@ -161,11 +169,19 @@ mod tests {
 
     fn place(sequence: u64) -> Place {
         let segment = SegmentId { base: LogIndex(1), unique: 1 };
-        Place { segment, cursor: Cursor { seed: 0, offset: sequence * 512, chain: 0, sequence }, len: 512 }
+        Place {
+            segment,
+            cursor: Cursor { seed: 0, offset: sequence * 512, chain: 0, sequence },
+            len: 512,
+        }
     }
 
     fn append(indexes: std::ops::RangeInclusive<u64>) -> Persist {
-        Persist::Append(indexes.map(|index| Entry { id: LogId::new(1, index), payload: Payload::Noop }).collect())
+        Persist::Append(
+            indexes
+                .map(|index| Entry { id: LogId::new(1, index), payload: Payload::Noop })
+                .collect(),
+        )
     }
 
     fn of(places: &Places, index: u64) -> Option<Place> {
@@ -200,8 +216,13 @@ mod tests {
         }
         let other = SegmentId { base: LogIndex(9), unique: 2 };
         places.note(Place { segment: other, ..place(5) }, [append(9..=9)].iter());
-        let run =
-            |index, bytes_max| places.run(LogIndex(index), bytes_max).iter().map(|one| one.cursor.sequence).collect::<Vec<_>>();
+        let run = |index, bytes_max| {
+            places
+                .run(LogIndex(index), bytes_max)
+                .iter()
+                .map(|one| one.cursor.sequence)
+                .collect::<Vec<_>>()
+        };
         assert_eq!(run(4, 0), [2], "the first one in any case");
         assert_eq!(run(4, 1_535), [2, 3]);
         assert_eq!(run(4, 1_536), [2, 3, 4]);

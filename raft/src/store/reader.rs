@@ -1,7 +1,8 @@
 //! Reads frames one after another, from bytes that may be damaged.
 //!
-//! A [`Reader`] is only a position. Its caller keeps the bytes, so copying a reader is free, and no byte needs to be
-//! fetched twice. Recovery walks through a file with it. An observer follows a durable image with it.
+//! A [`Reader`] is only a position. Its caller keeps the bytes, so copying a reader is free, and no
+//! byte needs to be fetched twice. Recovery walks through a file with it. An observer follows a
+//! durable image with it.
 //!
 //! Not here: the reaction to a frame that is not intact ([`super::recovery`]).
 
@@ -13,9 +14,10 @@ use super::Fault;
 use super::body::{Body, Piece};
 use super::configuration::decode_configuration;
 use super::format::{
-    Cursor, FLAG_VOTE, FRAME_HEADER_BYTES, FileHeader, FrameHeader, KIND_COMMAND, KIND_CONFIGURATION, KIND_HARD_STATE, KIND_NOOP,
-    KIND_PURGE, KIND_SEALED, KIND_TRUNCATE, NUMBERS_END, RECORD_HEADER_BYTES, RecordHeader, SECTOR_BYTES, SECTOR_ROOM_BYTES,
-    frame_bytes, u32_at,
+    Cursor, FLAG_VOTE, FRAME_HEADER_BYTES, FileHeader, FrameHeader, KIND_COMMAND,
+    KIND_CONFIGURATION, KIND_HARD_STATE, KIND_NOOP, KIND_PURGE, KIND_SEALED, KIND_TRUNCATE,
+    NUMBERS_END, RECORD_HEADER_BYTES, RecordHeader, SECTOR_BYTES, SECTOR_ROOM_BYTES, frame_bytes,
+    u32_at,
 };
 use super::snapshot::SnapshotHeader;
 use crate::checksum::{crc32c, crc32c_append};
@@ -35,7 +37,8 @@ use crate::types::{BootNumber, LogId, LogIndex, NodeId};
 /// let header = FileHeader::first(Identity::default(), SegmentId { base: LogIndex(1), unique: 1 });
 /// let state = HardState { term: Term(3), vote: None };
 /// let mut at = Cursor::first(&header);
-/// let bytes = FrameWriter::default().encode(&mut at, IoId::default(), [Persist::HardState(state)].iter());
+/// let bytes =
+///     FrameWriter::default().encode(&mut at, IoId::default(), [Persist::HardState(state)].iter());
 ///
 /// let mut reader = Reader::new(&header);
 /// assert_eq!(reader.next(&bytes[..100]), Step::Incomplete { needed: 512 });
@@ -58,7 +61,8 @@ pub enum Step {
         /// Number of bytes in total, counted from the position.
         needed: u64,
     },
-    /// A frame with intact identifiers and a damaged payload. The reader has not moved; [`Reader::skip`] moves it after the frame.
+    /// A frame with intact identifiers and a damaged payload. The reader has not moved;
+    /// [`Reader::skip`] moves it after the frame.
     Damaged(Frame),
     /// Not a frame, or a frame whose identifiers are lost. The reader has not moved.
     Invalid(Invalid),
@@ -73,7 +77,8 @@ pub struct Frame {
     pub checksum: u32,
     /// Its records, in order.
     pub records: Vec<Record>,
-    /// The records' identifiers as they are written, one header per record. Empty from [`Reader::check`].
+    /// The records' identifiers as they are written, one header per record. Empty from
+    /// [`Reader::check`].
     pub headers: Vec<RecordHeader>,
     /// Offset of its first byte in the file.
     pub offset: u64,
@@ -90,12 +95,14 @@ pub struct Frame {
 }
 
 impl Frame {
-    /// The bytes of the file that hold the payload of a record, by its position in the frame. The stamps of their sectors are between
-    /// them. `None` if there is no payload, or [`Self::headers`] is empty.
+    /// The bytes of the file that hold the payload of a record, by its position in the frame. The
+    /// stamps of their sectors are between them. `None` if there is no payload, or
+    /// [`Self::headers`] is empty.
     #[must_use]
     pub fn payload_place(&self, record: usize) -> Option<Range<u64>> {
         let bytes = u64::from(self.headers.get(record)?.payload_bytes);
-        let before: u64 = self.headers[..record].iter().map(|header| u64::from(header.payload_bytes)).sum();
+        let before: u64 =
+            self.headers[..record].iter().map(|header| u64::from(header.payload_bytes)).sum();
         let first = (FRAME_HEADER_BYTES + self.headers.len() * RECORD_HEADER_BYTES) as u64 + before;
         let (sector, room) = (SECTOR_BYTES as u64, SECTOR_ROOM_BYTES as u64);
         let place = |byte: u64| self.offset + byte / room * sector + byte % room;
@@ -112,7 +119,8 @@ pub enum Record {
     Entry(Entry),
     /// The log grew by an entry whose payload is damaged.
     Damaged(LogId),
-    /// The log grew by intact commands, which are returned without their content: see [`Reader::check`].
+    /// The log grew by intact commands, which are returned without their content: see
+    /// [`Reader::check`].
     Intact(Run),
     /// The log's tail was removed.
     Truncate {
@@ -152,13 +160,16 @@ pub struct Summed {
 impl Run {
     #[inline]
     const fn is_followed_by(&self, id: LogId) -> bool {
-        id.term.0 == self.first.term.0 && id.index.0 == self.first.index.0 + self.commands.len() as u64
+        id.term.0 == self.first.term.0
+            && id.index.0 == self.first.index.0 + self.commands.len() as u64
     }
 
     /// All commands, with their terms and indexes.
     pub fn iter(&self) -> impl Iterator<Item = (LogId, &Summed)> {
         let LogId { term, index } = self.first;
-        (index.0..).zip(&self.commands).map(move |(index, command)| (LogId { term, index: LogIndex(index) }, command))
+        (index.0..)
+            .zip(&self.commands)
+            .map(move |(index, command)| (LogId { term, index: LogIndex(index) }, command))
     }
 }
 
@@ -215,8 +226,9 @@ impl Reader {
         self.step(bytes, Payloads::Kept)
     }
 
-    /// As [`Self::next`], with the same checks, but returns intact commands without their content, as [`Record::Intact`].
-    /// For callers that do not need the content: keeping it takes longer than checking it.
+    /// As [`Self::next`], with the same checks, but returns intact commands without their content,
+    /// as [`Record::Intact`]. For callers that do not need the content: keeping it takes longer
+    /// than checking it.
     pub fn check(&mut self, bytes: &[u8]) -> Step {
         self.step(bytes, Payloads::Checked)
     }
@@ -246,24 +258,30 @@ impl Reader {
     /// # Panics
     /// If the frame is not the one at the position.
     pub fn skip(&mut self, frame: &Frame) {
-        assert_eq!((frame.offset, frame.header.sequence), (self.at.offset, self.at.sequence), "the frame at the position");
+        assert_eq!(
+            (frame.offset, frame.header.sequence),
+            (self.at.offset, self.at.sequence),
+            "the frame at the position"
+        );
         self.at = self.at.behind(frame.checksum, frame.len);
     }
 
-    /// Returns whether a sector begins a frame that was written later than the frame that belongs at the position. The sector may be
-    /// anywhere after the position.
+    /// Returns whether a sector begins a frame that was written later than the frame that belongs
+    /// at the position. The sector may be anywhere after the position.
     #[must_use]
     pub fn is_later_frame(&self, sector: &[u8]) -> bool {
         self.at_later_frame(0, sector).is_some()
     }
 
-    /// The position of the later frame that a sector begins. Only for inspection, because the bytes before that frame are
-    /// unknown.
+    /// The position of the later frame that a sector begins. Only for inspection, because the bytes
+    /// before that frame are unknown.
     #[must_use]
     pub fn at_later_frame(&self, offset: u64, sector: &[u8]) -> Option<Self> {
-        let (header, _) = sector.first_chunk().and_then(|bytes| FrameHeader::decode(bytes, self.at.seed))?;
+        let (header, _) =
+            sector.first_chunk().and_then(|bytes| FrameHeader::decode(bytes, self.at.seed))?;
         let FrameHeader { sequence, chain, .. } = header;
-        (sequence > self.at.sequence).then_some(Self { at: Cursor { offset, chain, sequence, ..self.at } })
+        (sequence > self.at.sequence)
+            .then_some(Self { at: Cursor { offset, chain, sequence, ..self.at } })
     }
 
     fn peek(&self, bytes: &[u8], payloads: Payloads) -> Result<Step, Invalid> {
@@ -281,26 +299,46 @@ impl Reader {
         } else {
             keep(&header, &mut Body::copied(sectors, body_bytes), payloads)
         };
-        // The stamps come after the checksums, because by now all sectors are in the processor's cache.
+        // The stamps come after the checksums, because by now all sectors are in the processor's
+        // cache.
         let written = self.is_written(sectors);
-        let Content { records, headers, payloads } = read.map_err(|Unreadable { fault, is_identified }| Invalid {
-            fault,
-            end: Some(self.at.offset + len as u64),
-            // If the checksums of all identifiers match, a power loss cannot be the cause.
-            written: written || is_identified,
-            offset: self.at.offset,
-        })?;
-        let (offset, len, Findings { damaged, lost_members, published }) = (self.at.offset, len as u64, payloads);
-        let frame = Frame { header, checksum, records, headers, offset, len, damaged, written, lost_members, published };
+        let Content { records, headers, payloads } =
+            read.map_err(|Unreadable { fault, is_identified }| Invalid {
+                fault,
+                end: Some(self.at.offset + len as u64),
+                // If the checksums of all identifiers match, a power loss cannot be the cause.
+                written: written || is_identified,
+                offset: self.at.offset,
+            })?;
+        let (offset, len, Findings { damaged, lost_members, published }) =
+            (self.at.offset, len as u64, payloads);
+        let frame = Frame {
+            header,
+            checksum,
+            records,
+            headers,
+            offset,
+            len,
+            damaged,
+            written,
+            lost_members,
+            published,
+        };
         Ok(if damaged == 0 { Step::Complete(frame) } else { Step::Damaged(frame) })
     }
 
     fn header(&self, sector: &[u8; SECTOR_BYTES]) -> Result<(FrameHeader, u32), Invalid> {
-        let start = sector.first_chunk::<FRAME_HEADER_BYTES>().expect("a header is shorter than a sector");
+        let start =
+            sector.first_chunk::<FRAME_HEADER_BYTES>().expect("a header is shorter than a sector");
         let Some((header, checksum)) = FrameHeader::decode(start, self.at.seed) else {
             // Overwriting a frame with zeros destroys its first byte first and its stamp last.
             let written = sector[0] != 0 && u32_at(sector, SECTOR_ROOM_BYTES) == self.at.stamp();
-            return Err(Invalid { offset: self.at.offset, fault: Fault::FrameHeader, end: None, written });
+            return Err(Invalid {
+                offset: self.at.offset,
+                fault: Fault::FrameHeader,
+                end: None,
+                written,
+            });
         };
         let (found, expected) = (header.sequence, self.at.sequence);
         if found != expected {
@@ -312,15 +350,17 @@ impl Reader {
         Ok((header, checksum))
     }
 
-    /// Refuses an intact header that does not belong here. Unwritten sectors hold zeros, so a power loss cannot be the
-    /// cause.
+    /// Refuses an intact header that does not belong here. Unwritten sectors hold zeros, so a power
+    /// loss cannot be the cause.
     fn lost(&self, fault: Fault) -> Invalid {
         Invalid { offset: self.at.offset, fault, end: None, written: true }
     }
 
     fn is_written(&self, sectors: &[u8]) -> bool {
         let stamp = self.at.stamp();
-        sectors.chunks_exact(SECTOR_BYTES).fold(true, |written, sector| written & (u32_at(sector, SECTOR_ROOM_BYTES) == stamp))
+        sectors
+            .chunks_exact(SECTOR_BYTES)
+            .fold(true, |written, sector| written & (u32_at(sector, SECTOR_ROOM_BYTES) == stamp))
     }
 }
 
@@ -347,7 +387,11 @@ struct Unreadable {
 }
 
 /// Reads a frame and keeps the content of its commands.
-fn keep(header: &FrameHeader, body: &mut Body<'_>, wanted: Payloads) -> Result<Content, Unreadable> {
+fn keep(
+    header: &FrameHeader,
+    body: &mut Body<'_>,
+    wanted: Payloads,
+) -> Result<Content, Unreadable> {
     let identifiers = identifiers(header, body)?;
     let headers: Vec<_> = chunks(&identifiers).iter().filter_map(RecordHeader::fields).collect();
     let (mut records, mut payloads) = (Vec::with_capacity(headers.len()), Findings::default());
@@ -357,8 +401,8 @@ fn keep(header: &FrameHeader, body: &mut Body<'_>, wanted: Payloads) -> Result<C
     Ok(Content { records, headers, payloads })
 }
 
-/// Reads a frame without the content of its commands. Many small commands take most of a recovery's time, so nothing is
-/// allocated for a single one.
+/// Reads a frame without the content of its commands. Many small commands take most of a recovery's
+/// time, so nothing is allocated for a single one.
 fn check(header: &FrameHeader, body: &mut Body<'_>) -> Result<Content, Unreadable> {
     let identifiers = identifiers(header, body)?;
     let (mut records, mut payloads) = (Vec::with_capacity(1), Findings::default());
@@ -371,7 +415,11 @@ fn check(header: &FrameHeader, body: &mut Body<'_>) -> Result<Content, Unreadabl
                     continue;
                 }
                 (Some(summed), last) => {
-                    let mut commands = Vec::with_capacity(if last.is_none() { header.records as usize } else { 1 });
+                    let mut commands = Vec::with_capacity(if last.is_none() {
+                        header.records as usize
+                    } else {
+                        1
+                    });
                     commands.push(summed);
                     Record::Intact(Run { first: id, commands })
                 }
@@ -381,7 +429,8 @@ fn check(header: &FrameHeader, body: &mut Body<'_>) -> Result<Content, Unreadabl
                 }
             }
         } else {
-            record(&one, body, number, Payloads::Checked, &mut payloads).map_err(after_identifiers)?
+            record(&one, body, number, Payloads::Checked, &mut payloads)
+                .map_err(after_identifiers)?
         };
         records.push(record);
     }
@@ -392,13 +441,15 @@ const fn after_identifiers(fault: Fault) -> Unreadable {
     Unreadable { fault, is_identified: true }
 }
 
-/// The record headers of a frame, as bytes. All of them are intact, and the lengths of their payloads add up to that of the
-/// frame.
+/// The record headers of a frame, as bytes. All of them are intact, and the lengths of their
+/// payloads add up to that of the frame.
 fn identifiers<'a>(header: &FrameHeader, body: &mut Body<'a>) -> Result<Cow<'a, [u8]>, Unreadable> {
     let bytes = body.apart(header.records as usize * RECORD_HEADER_BYTES);
     let is_intact = crc32c(&bytes) == header.records_checksum;
     // If they match their common checksum, each one is intact.
-    let has_fields = |chunk| if is_intact { RecordHeader::fields(chunk) } else { RecordHeader::decode(chunk) }.is_some();
+    let has_fields = |chunk| {
+        if is_intact { RecordHeader::fields(chunk) } else { RecordHeader::decode(chunk) }.is_some()
+    };
     let culprit = (0..).zip(chunks(&bytes)).find(|(_, chunk)| !has_fields(chunk));
     // If every header is intact and the common checksum is wrong, they belong to another frame.
     if let Some(record) = culprit.map(|(record, _)| record).or((!is_intact).then_some(0)) {
@@ -440,7 +491,8 @@ fn record(
             // Earlier releases named no snapshot, and a later one may say more about it.
             let is_intact = crc32c(payload.bytes) == header.payload_checksum;
             payloads.damaged += u32::from(!is_intact);
-            payloads.published = SnapshotHeader::decode(&payload.keep()).ok().filter(|_| is_intact).map(Box::new);
+            payloads.published =
+                SnapshotHeader::decode(&payload.keep()).ok().filter(|_| is_intact).map(Box::new);
             Ok(Record::Purge { through: bounded(id, number)? })
         }
         KIND_SEALED => Ok(Record::Sealed { next: header.index }),
@@ -453,8 +505,8 @@ const fn bounded(id: LogId, record: u32) -> Result<LogId, Fault> {
     if (id.index.0 | id.term.0) < NUMBERS_END { Ok(id) } else { Err(Fault::Absurd { record }) }
 }
 
-/// Checks a command without keeping it. Returns its length and digest, or `None` if it is damaged. Each part is summed for
-/// both at once, while it is in the processor's cache.
+/// Checks a command without keeping it. Returns its length and digest, or `None` if it is damaged.
+/// Each part is summed for both at once, while it is in the processor's cache.
 #[inline]
 fn sum_up(header: &RecordHeader, body: &mut Body<'_>) -> Option<Summed> {
     let (mut checksum, mut digest) = (0, CommandDigest::new());
@@ -464,10 +516,17 @@ fn sum_up(header: &RecordHeader, body: &mut Body<'_>) -> Option<Summed> {
         checksum = crc32c_append(checksum, bytes);
         digest.part(bytes);
     }
-    (checksum == header.payload_checksum).then(|| Summed { payload_bytes: header.payload_bytes, digest: digest.value() })
+    (checksum == header.payload_checksum)
+        .then(|| Summed { payload_bytes: header.payload_bytes, digest: digest.value() })
 }
 
-fn entry(id: LogId, header: &RecordHeader, payload: &Piece<'_>, number: u32, wanted: Payloads) -> Result<Record, Fault> {
+fn entry(
+    id: LogId,
+    header: &RecordHeader,
+    payload: &Piece<'_>,
+    number: u32,
+    wanted: Payloads,
+) -> Result<Record, Fault> {
     let is_intact = crc32c(payload.bytes) == header.payload_checksum;
     #[cfg(feature = "mutants")]
     let is_intact = is_intact || wanted == Payloads::Believed;
@@ -502,7 +561,11 @@ mod tests {
         let mut at = Cursor::first(&header());
         terms.map(|term| {
             let state = HardState { term: Term(term), vote: None };
-            FrameWriter::default().encode(&mut at, IoId::default(), [Persist::HardState(state)].iter())
+            FrameWriter::default().encode(
+                &mut at,
+                IoId::default(),
+                [Persist::HardState(state)].iter(),
+            )
         })
     }
 
@@ -514,7 +577,8 @@ mod tests {
         FileHeader::first(Identity::default(), SegmentId { base: LogIndex(1), unique: 1 })
     }
 
-    /// The second frame of another history is intact and has the right number. Only the chain reveals it.
+    /// The second frame of another history is intact and has the right number. Only the chain
+    /// reveals it.
     #[test]
     fn a_frame_that_resurfaces_from_another_history_is_refused() {
         let [ours, _] = history([1, 2]);
@@ -522,46 +586,89 @@ mod tests {
         let mut reader = reader();
         assert!(matches!(reader.next(&ours), Step::Complete(_)));
         let refused = reader.next(&theirs);
-        assert!(matches!(refused, Step::Invalid(Invalid { fault: Fault::Chain { .. }, written: true, .. })), "{refused:?}");
+        assert!(
+            matches!(
+                refused,
+                Step::Invalid(Invalid { fault: Fault::Chain { .. }, written: true, .. })
+            ),
+            "{refused:?}"
+        );
 
         let mut without_chain = reader;
-        without_chain.at.chain = FrameHeader::decode(theirs.first_chunk().unwrap(), reader.at.seed).unwrap().0.chain;
-        assert!(matches!(without_chain.next(&theirs), Step::Complete(_)), "nothing else stands in its way");
+        without_chain.at.chain =
+            FrameHeader::decode(theirs.first_chunk().unwrap(), reader.at.seed).unwrap().0.chain;
+        assert!(
+            matches!(without_chain.next(&theirs), Step::Complete(_)),
+            "nothing else stands in its way"
+        );
     }
 
-    /// The checksums are right, but no release writes this content. It is refused, and never causes a panic.
+    /// The checksums are right, but no release writes this content. It is refused, and never causes
+    /// a panic.
     #[test]
     fn intact_nonsense_is_refused() {
         let record = RecordHeader { kind: KIND_NOOP, index: 1, term: 1, ..RecordHeader::default() };
         let zero_voters = [0; 16];
         let checksum = crc32c(&zero_voters);
-        let no_voters = RecordHeader { kind: KIND_CONFIGURATION, payload_bytes: 16, payload_checksum: checksum, ..record };
+        let no_voters = RecordHeader {
+            kind: KIND_CONFIGURATION,
+            payload_bytes: 16,
+            payload_checksum: checksum,
+            ..record
+        };
         for (header, payload, fault) in [
-            (RecordHeader { kind: 99, ..record }, &[][..], Fault::RecordKind { record: 0, kind: 99 }),
+            (
+                RecordHeader { kind: 99, ..record },
+                &[][..],
+                Fault::RecordKind { record: 0, kind: 99 },
+            ),
             (RecordHeader { payload_bytes: 7, ..record }, &[], Fault::Lengths),
             (RecordHeader { payload_bytes: u32::MAX, ..record }, &[], Fault::Lengths),
             (no_voters, &zero_voters, Fault::Configuration { record: 0 }),
             (RecordHeader { index: NUMBERS_END, ..record }, &[], Fault::Absurd { record: 0 }),
             (RecordHeader { term: u64::MAX, ..record }, &[], Fault::Absurd { record: 0 }),
-            (RecordHeader { kind: KIND_COMMAND, index: u64::MAX, ..record }, &[], Fault::Absurd { record: 0 }),
-            (RecordHeader { kind: KIND_PURGE, index: u64::MAX, ..record }, &[], Fault::Absurd { record: 0 }),
-            (RecordHeader { kind: KIND_TRUNCATE, index: u64::MAX, ..record }, &[], Fault::Absurd { record: 0 }),
-            (RecordHeader { kind: KIND_HARD_STATE, term: NUMBERS_END, ..record }, &[], Fault::Absurd { record: 0 }),
+            (
+                RecordHeader { kind: KIND_COMMAND, index: u64::MAX, ..record },
+                &[],
+                Fault::Absurd { record: 0 },
+            ),
+            (
+                RecordHeader { kind: KIND_PURGE, index: u64::MAX, ..record },
+                &[],
+                Fault::Absurd { record: 0 },
+            ),
+            (
+                RecordHeader { kind: KIND_TRUNCATE, index: u64::MAX, ..record },
+                &[],
+                Fault::Absurd { record: 0 },
+            ),
+            (
+                RecordHeader { kind: KIND_HARD_STATE, term: NUMBERS_END, ..record },
+                &[],
+                Fault::Absurd { record: 0 },
+            ),
         ] {
             let bytes = crafted(&header, payload, payload.len() as u64);
             let refused = reader().next(&bytes);
-            assert!(matches!(refused, Step::Invalid(Invalid { fault: found, .. }) if found == fault), "{refused:?}");
+            assert!(
+                matches!(refused, Step::Invalid(Invalid { fault: found, .. }) if found == fault),
+                "{refused:?}"
+            );
             assert_eq!(reader().check(&bytes), refused);
         }
         let absurd = reader().next(&crafted(&record, &[], u64::MAX));
-        assert!(matches!(absurd, Step::Invalid(Invalid { fault: Fault::Lengths, .. })), "{absurd:?}");
+        assert!(
+            matches!(absurd, Step::Invalid(Invalid { fault: Fault::Lengths, .. })),
+            "{absurd:?}"
+        );
     }
 
     /// A peer may send joint configurations, and stored data must be readable.
     #[test]
     fn joint_configurations_are_read_as_they_were_written() {
         let nodes = |numbers: &[u64]| numbers.iter().copied().map(NodeId).collect::<Vec<_>>();
-        let configuration = Configuration::from_parts(nodes(&[1, 2]), nodes(&[2, 3, 5]), nodes(&[4])).unwrap();
+        let configuration =
+            Configuration::from_parts(nodes(&[1, 2]), nodes(&[2, 3, 5]), nodes(&[4])).unwrap();
         let mut payload = Vec::new();
         encode_configuration(&configuration, &mut payload);
         assert_eq!(decode_configuration(&payload.clone().into(), 0), Ok(configuration));
@@ -578,7 +685,8 @@ mod tests {
         let at = Cursor::first(&header());
         let records_checksum = crc32c(&record.encode());
         let io = IoId::default();
-        let header = FrameHeader { sequence: 1, chain: 0, records: 1, payload_bytes, io, records_checksum };
+        let header =
+            FrameHeader { sequence: 1, chain: 0, records: 1, payload_bytes, io, records_checksum };
         let mut bytes = [&header.encode(at.seed).0[..], &record.encode(), payload].concat();
         bytes.resize(SECTOR_ROOM_BYTES, 0);
         bytes.extend_from_slice(&at.stamp().to_le_bytes());
@@ -591,19 +699,29 @@ mod tests {
         let part = CommandDigest::PART_BYTES;
         let lengths = [0, 1, 507, 508, 509, part - 1, part, part + 1, 3 * part + 7];
         let command = |(index, len): (u64, usize)| {
-            let bytes: Vec<u8> = (0..len).map(|at| u8::try_from(at * at % 251).expect("small")).collect();
+            let bytes: Vec<u8> =
+                (0..len).map(|at| u8::try_from(at * at % 251).expect("small")).collect();
             Entry { id: LogId::new(1, index), payload: Payload::Command(bytes.into()) }
         };
         let append = Persist::Append((1..).zip(lengths).map(command).collect());
-        let mut bytes = FrameWriter::default().encode(&mut reader().cursor(), IoId::default(), [&append].into_iter()).to_vec();
-        let (Step::Complete(read), Step::Complete(checked)) = (reader().next(&bytes), reader().check(&bytes)) else {
+        let mut bytes = FrameWriter::default()
+            .encode(&mut reader().cursor(), IoId::default(), [&append].into_iter())
+            .to_vec();
+        let (Step::Complete(read), Step::Complete(checked)) =
+            (reader().next(&bytes), reader().check(&bytes))
+        else {
             panic!("intact");
         };
         let [Record::Intact(run)] = &checked.records[..] else { panic!("found {checked:?}") };
         assert_eq!(run.commands.len(), read.records.len());
         for (read, (id, summed)) in read.records.iter().zip(run.iter()) {
-            let Record::Entry(Entry { id: expected, payload }) = read else { panic!("found {read:?}") };
-            assert_eq!((id, u64::from(summed.payload_bytes), summed.digest), (*expected, payload.len_bytes(), payload.digest()));
+            let Record::Entry(Entry { id: expected, payload }) = read else {
+                panic!("found {read:?}")
+            };
+            assert_eq!(
+                (id, u64::from(summed.payload_bytes), summed.digest),
+                (*expected, payload.len_bytes(), payload.digest())
+            );
         }
         let last = bytes.len() - SECTOR_BYTES; // in the last part of the last command
         bytes[last] ^= 1;

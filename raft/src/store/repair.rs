@@ -1,17 +1,19 @@
 //! Plans the changes that make a boot accept a refused folder, and tells what is lost by them.
 //!
-//! No data is invented. The planner sets files aside, gives a segment its original length back (in zeros), or ends the log after its
-//! last intact frame. A dry run of the recovery checks each change on the folder *as it would be afterwards*. The search ends when one
-//! is accepted or nothing is left to try. So a plan is right because the recovery accepts it, not because the planner understands
-//! damage. Damage that many files may share (unknown files, lost lengths) needs no dry run per file, so the work grows only with the
-//! log.
+//! No data is invented. The planner sets files aside, gives a segment its original length back (in
+//! zeros), or ends the log after its last intact frame. A dry run of the recovery checks each
+//! change on the folder *as it would be afterwards*. The search ends when one is accepted or
+//! nothing is left to try. So a plan is right because the recovery accepts it, not because the
+//! planner understands damage. Damage that many files may share (unknown files, lost lengths) needs
+//! no dry run per file, so the work grows only with the log.
 //!
-//! *Losses.* A plan loses nothing if it only removes segments that the remaining chain does not need. If the log ends
-//! earlier than before, acknowledged entries and votes may be lost: [`Plan::discards`].
+//! *Losses.* A plan loses nothing if it only removes segments that the remaining chain does not
+//! need. If the log ends earlier than before, acknowledged entries and votes may be lost:
+//! [`Plan::discards`].
 //!
-//! *Crashes.* [`Plan::changes`] have a safe order: after each change, the folder is either refused or read like the final
-//! one. Files are set aside first, the newest first. Then segments are made longer, and last zeros are written. After an
-//! interruption, a new plan is needed.
+//! *Crashes.* [`Plan::changes`] have a safe order: after each change, the folder is either refused
+//! or read like the final one. Files are set aside first, the newest first. Then segments are made
+//! longer, and last zeros are written. After an interruption, a new plan is needed.
 //!
 //! Not here: copies of removed files, and the execution of a plan (the `squall` binary).
 
@@ -60,15 +62,19 @@ impl Change {
         }
     }
 
-    /// The operations that make the change and sync it, in a file of `bytes` bytes. None for [`Self::SetAside`], because
-    /// the caller chooses the new place.
+    /// The operations that make the change and sync it, in a file of `bytes` bytes. None for
+    /// [`Self::SetAside`], because the caller chooses the new place.
     #[must_use]
     pub fn ops(&self, bytes: u64) -> Vec<DiskOp> {
         let sync = DiskOp::Sync { file: self.file().clone() };
         match self {
             Self::SetAside { .. } => Vec::new(),
-            Self::Lengthen { file, len } => vec![DiskOp::Allocate { file: file.clone(), len: *len }, sync],
-            Self::Zero { file, from } => zeros(file, *from, bytes.saturating_sub(*from)).chain([sync]).collect(),
+            Self::Lengthen { file, len } => {
+                vec![DiskOp::Allocate { file: file.clone(), len: *len }, sync]
+            }
+            Self::Zero { file, from } => {
+                zeros(file, *from, bytes.saturating_sub(*from)).chain([sync]).collect()
+            }
         }
     }
 }
@@ -104,12 +110,19 @@ impl Plan {
     #[must_use]
     pub fn changes(&self) -> Vec<Change> {
         let all = || self.remedies.iter().flat_map(|remedy| &remedy.changes);
-        let goes: BTreeSet<_> = all().filter(|change| matches!(change, Change::SetAside { .. })).map(Change::file).collect();
+        let goes: BTreeSet<_> = all()
+            .filter(|change| matches!(change, Change::SetAside { .. }))
+            .map(Change::file)
+            .collect();
         // A file that is set aside needs no other change.
-        let is_needed = |change: &&Change| matches!(change, Change::SetAside { .. }) || !goes.contains(change.file());
+        let is_needed = |change: &&Change| {
+            matches!(change, Change::SetAside { .. }) || !goes.contains(change.file())
+        };
         let mut changes: Vec<_> = all().filter(is_needed).cloned().collect();
         changes.sort_by_key(|change| match change {
-            Change::SetAside { file } => (0, u64::MAX - SegmentId::parse(file).map_or(0, |segment| segment.unique)),
+            Change::SetAside { file } => {
+                (0, u64::MAX - SegmentId::parse(file).map_or(0, |segment| segment.unique))
+            }
             Change::Lengthen { .. } => (1, 0),
             Change::Zero { .. } => (2, 0),
         });
@@ -125,7 +138,8 @@ struct Attempt {
     effects: BTreeMap<FileName, FileChange>,
 }
 
-/// Attempts that wait. Among those that discard data, the newest keeps most of the log, because its damage is furthest on.
+/// Attempts that wait. Among those that discard data, the newest keeps most of the log, because its
+/// damage is furthest on.
 #[derive(Clone, Debug, Default)]
 struct Others {
     harmless: Vec<Attempt>,
@@ -159,7 +173,8 @@ impl Attempt {
                 Change::SetAside { .. } => effect.is_gone = true,
                 Change::Lengthen { len, .. } => effect.len = Some(*len),
                 Change::Zero { from, .. } => {
-                    effect.zero_from = Some(effect.zero_from.map_or(*from, |earlier| earlier.min(*from)));
+                    effect.zero_from =
+                        Some(effect.zero_from.map_or(*from, |earlier| earlier.min(*from)));
                 }
             }
         }
@@ -176,8 +191,8 @@ pub struct Planner {
     attempt: Attempt,
     /// The attempts that wait. Those that lose nothing are tried first.
     others: Others,
-    /// Number of dry runs that are still allowed. With this limit, a bug in the planner ends in a refusal and not in an
-    /// endless search.
+    /// Number of dry runs that are still allowed. With this limit, a bug in the planner ends in a
+    /// refusal and not in an endless search.
     attempts_left: usize,
     dry_run: DryRun,
     op: DiskOp,
@@ -202,8 +217,16 @@ impl Planner {
     pub fn start(identity: Identity) -> (Self, DiskOp) {
         let (dry_run, op) = DryRun::start(identity);
         let (attempt, others) = (Attempt::default(), Others::default());
-        let planner =
-            Self { identity, files: Vec::new(), attempt, others, attempts_left: 0, dry_run, op: op.clone(), first: None };
+        let planner = Self {
+            identity,
+            files: Vec::new(),
+            attempt,
+            others,
+            attempts_left: 0,
+            dry_run,
+            op: op.clone(),
+            first: None,
+        };
         (planner, op)
     }
 
@@ -225,7 +248,9 @@ impl Planner {
                     self.op = op.clone();
                     return Next::Do(op);
                 }
-                Ok(Err(forecast)) => return Next::Plan(Plan { remedies: self.attempt.remedies.clone(), forecast }),
+                Ok(Err(forecast)) => {
+                    return Next::Plan(Plan { remedies: self.attempt.remedies.clone(), forecast });
+                }
                 Err(error) => error,
             };
             self.first.get_or_insert_with(|| error.clone());
@@ -237,10 +262,13 @@ impl Planner {
                 stepped = self.dry_run.continue_with_length(*expected);
                 continue;
             }
-            let is_repaired = matches!(error, StoreError::UnknownFile { .. }) && self.set_unknown_aside();
+            let is_repaired =
+                matches!(error, StoreError::UnknownFile { .. }) && self.set_unknown_aside();
             if !is_repaired {
                 self.consider(&error);
-                let (Some(next), Some(left)) = (self.others.pop(), self.attempts_left.checked_sub(1)) else {
+                let (Some(next), Some(left)) =
+                    (self.others.pop(), self.attempts_left.checked_sub(1))
+                else {
                     return Next::Hopeless(self.first.clone().unwrap_or(error));
                 };
                 (self.attempt, self.attempts_left) = (next, left);
@@ -250,15 +278,19 @@ impl Planner {
         }
     }
 
-    /// Sets all unknown files aside. The log needs none of them, whatever else is wrong. False if there are none: then a
-    /// snapshot is all that is left.
+    /// Sets all unknown files aside. The log needs none of them, whatever else is wrong. False if
+    /// there are none: then a snapshot is all that is left.
     fn set_unknown_aside(&mut self) -> bool {
         let mut unknown = self.listing();
         unknown.retain(|(file, _)| matches!(Owner::of(file), Owner::Hidden | Owner::Unknown));
         let found = !unknown.is_empty();
         for (file, _) in unknown {
             let against = StoreError::UnknownFile { file: file.clone() };
-            self.attempt.add(Remedy { against, changes: vec![Change::SetAside { file }], discards: false });
+            self.attempt.add(Remedy {
+                against,
+                changes: vec![Change::SetAside { file }],
+                discards: false,
+            });
         }
         found
     }
@@ -281,14 +313,17 @@ impl Planner {
         }
     }
 
-    /// The possible remedies against an error, the best first: the changes, and whether they discard data.
+    /// The possible remedies against an error, the best first: the changes, and whether they
+    /// discard data.
     fn remedies(&self, error: &StoreError) -> Vec<(Vec<Change>, bool)> {
         match error {
-            StoreError::StraySegment { file, behind, .. } => {
-                [file, behind].map(|file| (vec![Change::SetAside { file: file.clone() }], false)).into()
-            }
+            StoreError::StraySegment { file, behind, .. } => [file, behind]
+                .map(|file| (vec![Change::SetAside { file: file.clone() }], false))
+                .into(),
             // The original exists under its own name, so this file is a copy.
-            StoreError::WrongName { file, found } if self.listing().iter().any(|(there, _)| there == found) => {
+            StoreError::WrongName { file, found }
+                if self.listing().iter().any(|(there, _)| there == found) =>
+            {
                 let copy = (vec![Change::SetAside { file: file.clone() }], false);
                 vec![copy, self.without_head(file), self.without_tail(file)]
             }
@@ -306,8 +341,8 @@ impl Planner {
                 vec![(vec![Change::Zero { file: file.clone(), from }], true)]
             }
             StoreError::MissingSegment { file, .. } => vec![self.without_tail(file)],
-            // `step` handles the first two itself. The others need a decision by a person, another release, or a working
-            // disk.
+            // `step` handles the first two itself. The others need a decision by a person, another
+            // release, or a working disk.
             StoreError::UnknownFile { .. }
             | StoreError::Cut { .. }
             | StoreError::NewerVersion { .. }
@@ -320,8 +355,8 @@ impl Planner {
         }
     }
 
-    /// Sets a segment and all before it aside. Perhaps they hold only purged entries. If not, the dry run refuses the
-    /// folder.
+    /// Sets a segment and all before it aside. Perhaps they hold only purged entries. If not, the
+    /// dry run refuses the folder.
     fn without_head(&self, file: &FileName) -> (Vec<Change>, bool) {
         (self.of_chain(file, |unique, this| unique <= this), false)
     }
@@ -331,7 +366,8 @@ impl Planner {
         (self.of_chain(file, |unique, this| unique >= this), true)
     }
 
-    /// Sets all segments aside for which `stands` holds. Its arguments are their unique id and that of `file`.
+    /// Sets all segments aside for which `stands` holds. Its arguments are their unique id and that
+    /// of `file`.
     fn of_chain(&self, file: &FileName, stands: impl Fn(u64, u64) -> bool) -> Vec<Change> {
         let unique = |file: &FileName| SegmentId::parse(file).map(|segment| segment.unique);
         let Some(this) = unique(file) else { return Vec::new() };
@@ -358,7 +394,9 @@ impl Planner {
             changed.resize(usize::try_from(*len).unwrap_or(usize::MAX).max(changed.len()), 0);
         }
         if let Some(from) = effect.zero_from {
-            let kept = usize::try_from(from.saturating_sub(*offset)).unwrap_or(usize::MAX).min(changed.len());
+            let kept = usize::try_from(from.saturating_sub(*offset))
+                .unwrap_or(usize::MAX)
+                .min(changed.len());
             changed[kept..].fill(0);
         }
         changed.into()

@@ -1,7 +1,7 @@
 //! The state of the log after the frames that were replayed so far.
 //!
-//! Replay may begin at any segment, because its header records the log's state. Entries of earlier segments are then
-//! unknown. The log is *complete* once none of those entries is needed any more.
+//! Replay may begin at any segment, because its header records the log's state. Entries of earlier
+//! segments are then unknown. The log is *complete* once none of those entries is needed any more.
 //!
 //! Not here: the source of the frames ([`super::recovery`]).
 
@@ -21,7 +21,8 @@ pub struct Replay {
     pub hard_state: HardState,
     /// The last entry that was purged.
     pub purged: LogId,
-    /// The known entries, without a gap; none if entries are only counted. Entries up to its head are purged or unknown.
+    /// The known entries, without a gap; none if entries are only counted. Entries up to its head
+    /// are purged or unknown.
     pub log: LogView,
     /// The snapshot that the last purge named, and the segment with that record.
     pub published: Option<(SegmentId, Box<SnapshotHeader>)>,
@@ -40,7 +41,8 @@ pub struct Replay {
     counted: Option<Counted>,
 }
 
-/// Entries without their content. A log may be larger than the memory of a tool that only inspects it.
+/// Entries without their content. A log may be larger than the memory of a tool that only inspects
+/// it.
 #[derive(Clone, Debug, Default)]
 struct Counted {
     count: u64,
@@ -53,11 +55,18 @@ struct Counted {
 }
 
 impl Replay {
-    /// The state before a segment's first frame. Payloads beyond `bytes_max` are evicted, the oldest first.
+    /// The state before a segment's first frame. Payloads beyond `bytes_max` are evicted, the
+    /// oldest first.
     #[must_use]
     pub fn before(header: &FileHeader, bytes_max: u64) -> Self {
         let log = LogView::behind(head_at(header.segment.base.prev(), header.purged));
-        Self { hard_state: header.hard_state, purged: header.purged, log, bytes_max, ..Self::default() }
+        Self {
+            hard_state: header.hard_state,
+            purged: header.purged,
+            log,
+            bytes_max,
+            ..Self::default()
+        }
     }
 
     /// As [`Self::before`], for a log whose entries are only counted.
@@ -102,22 +111,34 @@ impl Replay {
         here == (header.hard_state, header.purged, header.segment.base)
     }
 
-    /// Replays one frame, which is at `place`. Calls `truncated` with the new last index after each truncation.
+    /// Replays one frame, which is at `place`. Calls `truncated` with the new last index after each
+    /// truncation.
     ///
     /// # Errors
     /// If an entry does not follow the one before it.
-    pub fn take(&mut self, frame: Frame, place: Place, mut truncated: impl FnMut(LogIndex)) -> Result<(), Fault> {
+    pub fn take(
+        &mut self,
+        frame: Frame,
+        place: Place,
+        mut truncated: impl FnMut(LogIndex),
+    ) -> Result<(), Fault> {
         self.frames += 1;
         for record in frame.records {
             match record {
                 Record::HardState(state) => self.hard_state = state,
                 #[cfg(feature = "mutants")]
-                Record::Entry(entry) if self.overwrites && self.log.id_at(entry.id.index).is_some() => self.log.overwrite(entry),
+                Record::Entry(entry)
+                    if self.overwrites && self.log.id_at(entry.id.index).is_some() =>
+                {
+                    self.log.overwrite(entry)
+                }
                 Record::Entry(entry) => {
                     if self.follows(entry.id, 1, place)? {
                         self.log.take(entry);
                         self.log.evict(self.log.last().index, self.bytes_max);
-                    } else if let (Some(counted), Payload::Configuration(_)) = (&mut self.counted, entry.payload) {
+                    } else if let (Some(counted), Payload::Configuration(_)) =
+                        (&mut self.counted, entry.payload)
+                    {
                         counted.changes.push(entry.id.index);
                     }
                 }
@@ -138,7 +159,10 @@ impl Replay {
                 }
                 Record::Purge { through } => {
                     self.purge(through);
-                    let snapshot = frame.published.clone().filter(|snapshot| snapshot.last.index >= through.index);
+                    let snapshot = frame
+                        .published
+                        .clone()
+                        .filter(|snapshot| snapshot.last.index >= through.index);
                     self.published = snapshot.map(|snapshot| (place.segment, snapshot));
                 }
                 Record::Sealed { next } => self.sealed = Some(next),
@@ -161,8 +185,8 @@ impl Replay {
         Ok(())
     }
 
-    /// Adds the identifiers of `count` entries of one term, which are at `place`. Returns whether the caller must keep the entries; if
-    /// not, they are only counted.
+    /// Adds the identifiers of `count` entries of one term, which are at `place`. Returns whether
+    /// the caller must keep the entries; if not, they are only counted.
     fn follows(&mut self, first: LogId, count: u64, place: Place) -> Result<bool, Fault> {
         let (found, expected) = (first.index, self.last().next());
         if found != expected {
@@ -206,7 +230,9 @@ impl Replay {
 
     fn purge(&mut self, through: LogId) {
         if let Some(counted) = &mut self.counted {
-            counted.count = counted.count.saturating_sub(through.index.0.saturating_sub(self.log.head().index.0));
+            counted.count = counted
+                .count
+                .saturating_sub(through.index.0.saturating_sub(self.log.head().index.0));
             counted.damaged.retain(|id| id.index > through.index);
             // The first remaining entry may share its term with a purged one, so that term is kept.
             let gone = counted.terms.iter().take_while(|id| id.index <= through.index).count();
@@ -241,7 +267,10 @@ mod tests {
 
     fn at_most(bytes_max: u64, base: u64, purged: u64) -> Replay {
         let segment = SegmentId { base: LogIndex(base), ..SEGMENT };
-        let header = FileHeader { purged: LogId::new(1, purged), ..FileHeader::first(Identity::default(), segment) };
+        let header = FileHeader {
+            purged: LogId::new(1, purged),
+            ..FileHeader::first(Identity::default(), segment)
+        };
         Replay::before(&header, bytes_max)
     }
 
@@ -250,9 +279,18 @@ mod tests {
         Place { segment: SEGMENT, cursor, len: 512 }
     }
 
-    fn take(replay: &mut Replay, records: impl IntoIterator<Item = Record>) -> Result<Vec<u64>, Fault> {
-        let header =
-            FrameHeader { sequence: 1, chain: 0, records: 0, payload_bytes: 0, io: Default::default(), records_checksum: 0 };
+    fn take(
+        replay: &mut Replay,
+        records: impl IntoIterator<Item = Record>,
+    ) -> Result<Vec<u64>, Fault> {
+        let header = FrameHeader {
+            sequence: 1,
+            chain: 0,
+            records: 0,
+            payload_bytes: 0,
+            io: Default::default(),
+            records_checksum: 0,
+        };
         let records = records.into_iter().collect();
         let mut told = Vec::new();
         let headers = Vec::new();
@@ -284,26 +322,37 @@ mod tests {
         take(&mut replay, [Record::Purge { through: LogId::new(1, 3) }]).unwrap();
         assert!(!replay.is_complete(), "4 is unknown");
         let mut truncated = replay.clone();
-        assert_eq!(take(&mut truncated, [Record::Truncate { last: LogIndex(3) }, entry(4)]), Ok(vec![3]));
+        assert_eq!(
+            take(&mut truncated, [Record::Truncate { last: LogIndex(3) }, entry(4)]),
+            Ok(vec![3])
+        );
         assert!(truncated.is_complete(), "4 is another one now");
         assert_eq!((truncated.last(), truncated.log.head().index), (LogIndex(4), LogIndex(3)));
         take(&mut replay, [Record::Purge { through: LogId::new(1, 5) }]).unwrap();
         assert!(replay.is_complete());
-        assert_eq!((replay.last(), replay.log.head(), replay.log.len()), (LogIndex(6), LogId::new(1, 5), 1));
+        assert_eq!(
+            (replay.last(), replay.log.head(), replay.log.len()),
+            (LogIndex(6), LogId::new(1, 5), 1)
+        );
     }
 
     #[test]
     fn a_counted_log_knows_the_changes_of_the_members_that_it_still_has() {
         let mut replay = Replay::counting_before(&FileHeader::first(Identity::default(), SEGMENT));
         let members = Configuration::of_voters([NodeId(1)]).unwrap();
-        let change = Entry { id: LogId::new(1, 2), payload: Payload::Configuration(members.into()) };
+        let change =
+            Entry { id: LogId::new(1, 2), payload: Payload::Configuration(members.into()) };
         take(&mut replay, [entry(1), Record::Entry(change)]).unwrap();
-        assert_eq!([1, 2].map(|index| replay.changes_members_behind(LogIndex(index))), [true, false]);
+        assert_eq!(
+            [1, 2].map(|index| replay.changes_members_behind(LogIndex(index))),
+            [true, false]
+        );
         take(&mut replay, [Record::Truncate { last: LogIndex(1) }]).unwrap();
         assert!(!replay.changes_members_behind(LogIndex(0)));
     }
 
-    /// A new segment may begin with a truncation to the purged entry, and the segments before it are removed.
+    /// A new segment may begin with a truncation to the purged entry, and the segments before it
+    /// are removed.
     #[test]
     fn a_log_that_is_cut_down_to_its_purged_entry_knows_the_term_of_that_entry() {
         let mut replay = at(5, 2);
@@ -315,7 +364,9 @@ mod tests {
     /// Counting entries gives the same sums as keeping them.
     #[test]
     fn entries_that_are_only_counted_are_counted_right() {
-        let ready = |term, index| Record::Entry(Entry { id: LogId::new(term, index), payload: Payload::Noop });
+        let ready = |term, index| {
+            Record::Entry(Entry { id: LogId::new(term, index), payload: Payload::Noop })
+        };
         let truncate = |last| Record::Truncate { last: LogIndex(last) };
         let purge = |through| Record::Purge { through: LogId::new(1, through) };
         let records = [
@@ -327,14 +378,23 @@ mod tests {
             vec![truncate(2)],
             vec![entry(3), ready(1, 4), purge(9)],
         ];
-        let (mut keeping, mut counting) = (at(5, 4), Replay { counted: Some(Counted::default()), ..at(5, 4) });
+        let (mut keeping, mut counting) =
+            (at(5, 4), Replay { counted: Some(Counted::default()), ..at(5, 4) });
         for frame in records {
             take(&mut keeping, frame.clone()).unwrap();
             take(&mut counting, frame.clone()).unwrap();
-            let sums =
-                |replay: &Replay| (replay.count(), replay.log.head(), replay.last(), replay.last_term(), replay.is_complete());
+            let sums = |replay: &Replay| {
+                (
+                    replay.count(),
+                    replay.log.head(),
+                    replay.last(),
+                    replay.last_term(),
+                    replay.is_complete(),
+                )
+            };
             assert_eq!(sums(&counting), sums(&keeping), "after {frame:?}");
-            let damaged = keeping.log.iter().filter(|(_, payload)| matches!(payload, View::Damaged(_)));
+            let damaged =
+                keeping.log.iter().filter(|(_, payload)| matches!(payload, View::Damaged(_)));
             assert_eq!(counting.damaged(), damaged.map(|(id, _)| id).collect::<Vec<_>>());
             assert!(counting.log.is_empty());
         }
@@ -346,7 +406,10 @@ mod tests {
         match record {
             Record::Entry(Entry { id, payload: payload @ Payload::Command(_) }) => {
                 let payload_bytes = u32::try_from(payload.len_bytes()).expect("small");
-                Record::Intact(Run { first: id, commands: vec![Summed { payload_bytes, digest: payload.digest() }] })
+                Record::Intact(Run {
+                    first: id,
+                    commands: vec![Summed { payload_bytes, digest: payload.digest() }],
+                })
             }
             other => other,
         }
@@ -364,7 +427,12 @@ mod tests {
             vec![command(1, 1, 10), command(1, 2, 10), command(1, 3, 10)],
             vec![noop, command(1, 5, 10), command(1, 6, 10)],
             vec![Record::Truncate { last: LogIndex(5) }, command(2, 6, 3), command(2, 7, 3)],
-            vec![Record::Truncate { last: LogIndex(1) }, command(3, 2, 7), command(3, 3, 7), command(3, 4, 7)],
+            vec![
+                Record::Truncate { last: LogIndex(1) },
+                command(3, 2, 7),
+                command(3, 3, 7),
+                command(3, 4, 7),
+            ],
         ];
         let (mut all, mut some, mut none) = (at(1, 0), at_most(15, 1, 0), at_most(0, 1, 0));
         for frame in frames {
@@ -373,7 +441,9 @@ mod tests {
             take(&mut some, frame).unwrap();
             assert!(some.log.cached_bytes() <= 15);
             for (id, payload) in all.log.iter() {
-                let known = |log: &LogView| (log.id_at(id.index), log.hash_at(id.index), log.payload_bytes(id.index));
+                let known = |log: &LogView| {
+                    (log.id_at(id.index), log.hash_at(id.index), log.payload_bytes(id.index))
+                };
                 assert_eq!(known(&none.log), known(&all.log), "of digests alone");
                 assert_eq!(known(&some.log), known(&all.log));
                 assert!([View::Pending, payload].contains(&some.log.payload(id.index)));
@@ -382,16 +452,24 @@ mod tests {
         }
         let is_ready = |(_, payload)| matches!(payload, View::Ready(_));
         assert_eq!(some.log.iter().map(is_ready).collect::<Vec<_>>(), [false, false, true, true]);
-        let frame_of = |index| some.places.run(LogIndex(index), 0).first().map(|place| place.cursor.sequence);
+        let frame_of =
+            |index| some.places.run(LogIndex(index), 0).first().map(|place| place.cursor.sequence);
         assert_eq!([1, 2, 3, 4].map(frame_of), [Some(1), Some(4), Some(4), Some(4)]);
     }
 
     #[test]
     fn entries_follow_each_other() {
         let mut replay = at(5, 4);
-        assert_eq!(take(&mut replay, [entry(6)]), Err(Fault::Gap { found: LogIndex(6), expected: LogIndex(5) }));
+        assert_eq!(
+            take(&mut replay, [entry(6)]),
+            Err(Fault::Gap { found: LogIndex(6), expected: LogIndex(5) })
+        );
         take(&mut replay, [entry(5), Record::Purge { through: LogId::new(1, 5) }]).unwrap();
-        assert_eq!((replay.last(), replay.log.is_empty()), (LogIndex(5), true), "an empty log knows where it goes on");
+        assert_eq!(
+            (replay.last(), replay.log.is_empty()),
+            (LogIndex(5), true),
+            "an empty log knows where it goes on"
+        );
         take(&mut replay, [entry(6), Record::Damaged(LogId::new(3, 7))]).unwrap();
         let refused = Err(Fault::Term { index: LogIndex(8), found: Term(2), before: Term(3) });
         assert_eq!(take(&mut replay, [Record::Damaged(LogId::new(2, 8))]), refused);

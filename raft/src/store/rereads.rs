@@ -1,6 +1,7 @@
 //! Decides whether data that a read did not return is unreadable for now, or damaged.
 //!
-//! A read may fail or return wrong bytes although the medium is intact. A node that took this for damage would replace good data.
+//! A read may fail or return wrong bytes although the medium is intact. A node that took this for
+//! damage would replace good data.
 //!
 //! | part | unreadable: nothing is overwritten | damaged or lost |
 //! | --- | --- | --- |
@@ -9,13 +10,14 @@
 //! | snapshot | As for damage, but the file stays, and is read again while no leader helps. | An older state or the leader's takes its place. |
 //! | database | The start ends. | A snapshot or the log fills a fresh one. |
 //!
-//! The log ends a start at the first failed read, and when its two reads of a torn write differ. A database reads itself, and
-//! reports a failed read by [`failure`](crate::StateMachine::failure).
+//! The log ends a start at the first failed read, and when its two reads of a torn write differ. A
+//! database reads itself, and reports a failed read by [`failure`](crate::StateMachine::failure).
 
 use crate::checksum::crc32c;
 use crate::process::{DiskError, DiskReply};
 
-/// So many reads in a row must agree. Two misdirected reads of a small folder often hit the same wrong place.
+/// So many reads in a row must agree. Two misdirected reads of a small folder often hit the same
+/// wrong place.
 const AGREEING_READS: u32 = 3;
 
 /// Reads that never agree end after so many.
@@ -83,7 +85,11 @@ mod tests {
     /// The verdict, and the number of reads that it took.
     fn verdict(reads: &[BadRead]) -> Option<(Condition, u32)> {
         let mut rereads = Rereads::default();
-        reads.iter().cycle().find_map(|read| rereads.judge(*read)).map(|condition| (condition, rereads.count))
+        reads
+            .iter()
+            .cycle()
+            .find_map(|read| rereads.judge(*read))
+            .map(|condition| (condition, rereads.count))
     }
 
     #[test]
@@ -91,7 +97,10 @@ mod tests {
         let (failed, unreadable) = (Failed(DiskError::Io), Condition::Unreadable(DiskError::Io));
         assert_eq!(verdict(&[Wrong(1)]), Some((Condition::Damaged, 3)));
         assert_eq!(verdict(&[Failed(DiskError::NotFound)]), Some((Condition::Damaged, 3)));
-        assert_eq!(verdict(&[failed, Wrong(2), Wrong(1), Wrong(1), Wrong(1)]), Some((Condition::Damaged, 5)));
+        assert_eq!(
+            verdict(&[failed, Wrong(2), Wrong(1), Wrong(1), Wrong(1)]),
+            Some((Condition::Damaged, 5))
+        );
         assert_eq!(verdict(&[failed]), Some((unreadable, 3)));
         assert_eq!(verdict(&[Wrong(1), Wrong(1), failed]), Some((unreadable, READS_MAX)));
     }

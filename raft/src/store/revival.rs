@@ -1,16 +1,21 @@
-//! Begins a new cluster with the log of one member, after most members of the old cluster were lost for ever.
+//! Begins a new cluster with the log of one member, after most members of the old cluster were lost
+//! for ever.
 //!
-//! The survivor's log is read by an ordinary recovery, whose few changes stay in memory. The ordinary store writes the new log: the
-//! newest snapshot, the entries after it, and an entry of a higher term that makes the survivor the only voter.
+//! The survivor's log is read by an ordinary recovery, whose few changes stay in memory. The
+//! ordinary store writes the new log: the newest snapshot, the entries after it, and an entry of a
+//! higher term that makes the survivor the only voter.
 //!
-//! *All entries become committed.* A log does not record which of them the old cluster had committed. Without a quorum, nobody
-//! knows. Entries that the survivor had not got yet are lost, even if they were acknowledged to clients.
+//! *All entries become committed.* A log does not record which of them the old cluster had
+//! committed. Without a quorum, nobody knows. Entries that the survivor had not got yet are lost,
+//! even if they were acknowledged to clients.
 //!
-//! *No members of the old cluster are copied.* A node acts by the last configuration in its log. New members that have only a
-//! part of the log would act by an old one. They could be a majority of it, and elect a leader without the rest of the log. So
-//! each configuration, also that of the snapshot, names the survivor alone.
+//! *No members of the old cluster are copied.* A node acts by the last configuration in its log.
+//! New members that have only a part of the log would act by an old one. They could be a majority
+//! of it, and elect a leader without the rest of the log. So each configuration, also that of the
+//! snapshot, names the survivor alone.
 //!
-//! *The new cluster has an id of its own*, because an old member may return. Incarnations begin anew with it.
+//! *The new cluster has an id of its own*, because an old member may return. Incarnations begin
+//! anew with it.
 //!
 //! Not here: the folders and the questions to the operator (`squallctl`).
 
@@ -23,7 +28,8 @@ use thiserror::Error;
 
 use super::blocking::BlockingWal;
 use super::snapshot::{
-    RECORD_HEADER_BYTES, Records, SnapshotFault, SnapshotHeader, aside_name, draft_name, file_name, put_record,
+    RECORD_HEADER_BYTES, Records, SnapshotFault, SnapshotHeader, aside_name, draft_name, file_name,
+    put_record,
 };
 use super::{Identity, Options, Recovered, StoreError, StoreEvent};
 use crate::applier::snapshot::{is_last, is_of_witness};
@@ -36,7 +42,8 @@ use crate::types::{BootNumber, ClusterId, LogId, LogIndex, Peer, Term};
 /// Carries out an operation in a folder, and returns when it has ended.
 pub type Execute<'a> = dyn FnMut(&DiskOp) -> Result<DiskReply, DiskError> + 'a;
 
-/// The segments of a new log are short, because its member's settings are unknown and its volume may be small.
+/// The segments of a new log are short, because its member's settings are unknown and its volume
+/// may be small.
 const SEGMENT_BYTES: u64 = 8 << 20;
 
 /// The length of a read of a snapshot.
@@ -57,14 +64,19 @@ pub enum RevivalError {
     /// The member never got anything.
     #[error("found a log without entries, expected the state of a cluster")]
     Empty,
-    /// The log does not begin with its first entry, and no whole snapshot has the entries before. That of a witness has no state.
-    #[error("found no whole snapshot up to {purged} or later, expected one because the log begins after {purged}")]
+    /// The log does not begin with its first entry, and no whole snapshot has the entries before.
+    /// That of a witness has no state.
+    #[error(
+        "found no whole snapshot up to {purged} or later, expected one because the log begins \
+         after {purged}"
+    )]
     NoSnapshot {
         /// The last purged entry.
         purged: LogIndex,
     },
     /// The content of an entry is lost.
-    #[error("found entry {} of term {} damaged, expected every entry after the snapshot to be intact", id.index, id.term)]
+    #[error("found entry {} of term {} damaged, expected every entry after the snapshot to be \
+             intact", id.index, id.term)]
     Damaged {
         /// The entry.
         id: LogId,
@@ -96,7 +108,8 @@ pub struct Survivor {
 }
 
 impl Survivor {
-    /// Reads a log as a start would, and changes nothing. No server may use the folder until the survivor is dropped.
+    /// Reads a log as a start would, and changes nothing. No server may use the folder until the
+    /// survivor is dropped.
     ///
     /// # Errors
     /// If a start would refuse the log, or there is nothing in it.
@@ -104,30 +117,41 @@ impl Survivor {
         Self::read_with_note(options, None, old)
     }
 
-    /// Like [`Self::read`], for a state machine with light snapshots that has [persisted](crate::StateMachine::persisted) this note.
+    /// Like [`Self::read`], for a state machine with light snapshots that has
+    /// [persisted](crate::StateMachine::persisted) this note.
     ///
     /// # Errors
     /// As [`Self::read`].
-    pub fn read_with_note(options: Options, note: Option<Bytes>, old: &mut Execute<'_>) -> Result<Self, RevivalError> {
+    pub fn read_with_note(
+        options: Options,
+        note: Option<Bytes>,
+        old: &mut Execute<'_>,
+    ) -> Result<Self, RevivalError> {
         let options = Options { initialize: false, ..options };
         let mut changes = Changes::default();
         // No boot has this number. It only appears in names of files that stay in memory.
-        let (store, recovered) = BlockingWal::boot(options, BootNumber(0), &mut |op| changes.execute(op, old))?;
+        let (store, recovered) =
+            BlockingWal::boot(options, BootNumber(0), &mut |op| changes.execute(op, old))?;
         let Recovered { hard_state, log, snapshots, .. } = recovered;
         let mut fitting: Vec<LogId> = snapshots.into_iter().map(|(last, _)| last).collect();
         fitting.retain(|last| log.holds(*last) || last.index > log.last().index);
         fitting.sort_unstable();
         let snapshot = fitting.into_iter().rev().find_map(|last| {
-            let has_state = |part: &[u8]| if is_of_witness(part) { Err(SnapshotFault::Damaged) } else { Ok(()) };
+            let has_state = |part: &[u8]| {
+                if is_of_witness(part) { Err(SnapshotFault::Damaged) } else { Ok(()) }
+            };
             let header = read_snapshot(last, old, has_state).ok()?;
             (header.cluster == options.identity.cluster).then_some(header)
         });
 
         let purged = log.head().index;
         let fits = |header: &SnapshotHeader| {
-            header.cluster == options.identity.cluster && (log.holds(header.last) || header.last.index > purged)
+            header.cluster == options.identity.cluster
+                && (log.holds(header.last) || header.last.index > purged)
         };
-        let noted = note.filter(|_| snapshot.is_none() && purged > LogIndex(0)).and_then(|note| split_note(&note));
+        let noted = note
+            .filter(|_| snapshot.is_none() && purged > LogIndex(0))
+            .and_then(|note| split_note(&note));
         let (noted, note) = noted.filter(|(header, _)| fits(header)).unzip();
         let snapshot = snapshot.or(noted);
         if snapshot.is_none() && purged > LogIndex(0) {
@@ -135,11 +159,16 @@ impl Survivor {
         }
         let head = snapshot.as_ref().map_or_else(LogId::default, |header| header.last);
         // A database may have the state of a leader whose log differs from this one.
-        let last = if log.last().index > head.index && (note.is_none() || log.holds(head)) { log.last() } else { head };
+        let last = if log.last().index > head.index && (note.is_none() || log.holds(head)) {
+            log.last()
+        } else {
+            head
+        };
         if last.index == LogIndex(0) {
             return Err(RevivalError::Empty);
         }
-        let members = members(&log, head.index).or_else(|| snapshot.as_ref().map(|header| header.members.clone()));
+        let members = members(&log, head.index)
+            .or_else(|| snapshot.as_ref().map(|header| header.members.clone()));
         Ok(Self { options, store, changes, hard_state, log, snapshot, note, members, last })
     }
 
@@ -149,14 +178,15 @@ impl Survivor {
         self.options.identity
     }
 
-    /// The last members of the old cluster that the log names. `None` if they never changed: then only the settings of the
-    /// servers name them.
+    /// The last members of the old cluster that the log names. `None` if they never changed: then
+    /// only the settings of the servers name them.
     #[must_use]
     pub const fn members(&self) -> Option<&Configuration> {
         self.members.as_ref()
     }
 
-    /// The last entry that the snapshot covers; index 0 if there is none. All entries up to it were committed.
+    /// The last entry that the snapshot covers; index 0 if there is none. All entries up to it were
+    /// committed.
     #[must_use]
     pub fn head(&self) -> LogId {
         self.snapshot.as_ref().map_or_else(LogId::default, |header| header.last)
@@ -168,11 +198,16 @@ impl Survivor {
         self.last
     }
 
-    /// The note that a copy of the database must persist for the new cluster; `None` if that cluster begins without the database.
+    /// The note that a copy of the database must persist for the new cluster; `None` if that
+    /// cluster begins without the database.
     #[must_use]
     pub fn note_for(&self, cluster: ClusterId) -> Option<Vec<u8>> {
         let mut note = Vec::new();
-        put_record(&for_bootstrapper(self.snapshot.as_ref()?, Identity { cluster, ..self.identity() }).encode(), &mut note);
+        put_record(
+            &for_bootstrapper(self.snapshot.as_ref()?, Identity { cluster, ..self.identity() })
+                .encode(),
+            &mut note,
+        );
         note.extend_from_slice(self.note.as_ref()?);
         Some(note)
     }
@@ -197,7 +232,8 @@ impl Survivor {
     /// Ends the log before an entry, for example one whose command panics.
     ///
     /// # Errors
-    /// The entries before which the log can end, if this is none of them. The snapshot cannot be cut, and one entry must be left.
+    /// The entries before which the log can end, if this is none of them. The snapshot cannot be
+    /// cut, and one entry must be left.
     pub fn end_before(&mut self, index: LogIndex) -> Result<(), RangeInclusive<LogIndex>> {
         let head = self.head();
         let possible = head.index.max(LogIndex(1)).next()..=self.last.index.next();
@@ -208,10 +244,12 @@ impl Survivor {
         Ok(())
     }
 
-    /// Writes the log of the new cluster into an empty folder. Returns its owner and its last entry, when all is durable.
+    /// Writes the log of the new cluster into an empty folder. Returns its owner and its last
+    /// entry, when all is durable.
     ///
     /// # Errors
-    /// If an entry is damaged, or a disk fails. Then the new folder is incomplete, and must be removed.
+    /// If an entry is damaged, or a disk fails. Then the new folder is incomplete, and must be
+    /// removed.
     pub fn write(
         &mut self,
         cluster: ClusterId,
@@ -226,12 +264,23 @@ impl Survivor {
         let identity = Identity { cluster, me: Peer { node, ..Peer::default() } };
         let alone = Configuration::of_voters([node]).expect("one voter");
         let (mut store, _) = BlockingWal::boot(
-            Options { identity, initialize: true, segment_bytes: self.options.segment_bytes.min(SEGMENT_BYTES), ..self.options },
+            Options {
+                identity,
+                initialize: true,
+                segment_bytes: self.options.segment_bytes.min(SEGMENT_BYTES),
+                ..self.options
+            },
             boot,
             new,
         )?;
         if let Some(header) = &self.snapshot {
-            take_snapshot_over(header, identity, &mut store, self.note.is_none().then_some(&mut *old), new)?;
+            take_snapshot_over(
+                header,
+                identity,
+                &mut store,
+                self.note.is_none().then_some(&mut *old),
+                new,
+            )?;
         }
         let term = Term(self.hard_state.term.max(self.last.term).0 + 1);
         store.persist(Persist::HardState(HardState { term, vote: Some(node) }), new)?;
@@ -268,13 +317,16 @@ impl Survivor {
             self.log.evict(self.log.last().index, self.options.cache_bytes);
             let changes = &mut self.changes;
             let event = self.store.act(&mut |op| changes.execute(op, old), |wal| wal.fetch(id))?;
-            let StoreEvent::Fetched(entries) = event else { unreachable!("nothing else was asked for: {event:?}") };
+            let StoreEvent::Fetched(entries) = event else {
+                unreachable!("nothing else was asked for: {event:?}")
+            };
             self.log.fill(entries, |_| {});
         }
     }
 }
 
-/// Writes the log of a new cluster with one member, which has only a snapshot. `old` serves the reads of that snapshot in their order.
+/// Writes the log of a new cluster with one member, which has only a snapshot. `old` serves the
+/// reads of that snapshot in their order.
 #[cfg(feature = "driver")]
 pub(crate) fn begin_with_snapshot(
     header: &SnapshotHeader,
@@ -283,10 +335,16 @@ pub(crate) fn begin_with_snapshot(
     old: &mut Execute<'_>,
     new: &mut Execute<'_>,
 ) -> Result<(), RevivalError> {
-    let (mut store, _) =
-        BlockingWal::boot(Options { initialize: true, segment_bytes: SEGMENT_BYTES, ..Options::new(identity) }, boot, new)?;
+    let (mut store, _) = BlockingWal::boot(
+        Options { initialize: true, segment_bytes: SEGMENT_BYTES, ..Options::new(identity) },
+        boot,
+        new,
+    )?;
     take_snapshot_over(header, identity, &mut store, Some(old), new)?;
-    Ok(store.persist(Persist::HardState(HardState { term: header.last.term.next(), vote: None }), new)?)
+    Ok(store.persist(
+        Persist::HardState(HardState { term: header.last.term.next(), vote: None }),
+        new,
+    )?)
 }
 
 /// Lets a new log begin after a copy of a snapshot, which names the log's owner as the only member.
@@ -303,7 +361,11 @@ fn take_snapshot_over(
 }
 
 fn for_bootstrapper(header: &SnapshotHeader, Identity { cluster, me }: Identity) -> SnapshotHeader {
-    SnapshotHeader { cluster, members: Configuration::of_voters([me.node]).expect("one voter"), ..header.clone() }
+    SnapshotHeader {
+        cluster,
+        members: Configuration::of_voters([me.node]).expect("one voter"),
+        ..header.clone()
+    }
 }
 
 /// The header in the note of a database, and the records after it.
@@ -316,10 +378,11 @@ fn split_note(note: &Bytes) -> Option<(SnapshotHeader, Bytes)> {
 
 /// The last members that a log names after an index.
 fn members(log: &LogView, behind: LogIndex) -> Option<Configuration> {
-    let named = log.iter().filter(|(id, _)| id.index > behind).filter_map(|(_, payload)| match payload {
-        View::Ready(Payload::Configuration(members)) => Some(&**members),
-        _ => None,
-    });
+    let named =
+        log.iter().filter(|(id, _)| id.index > behind).filter_map(|(_, payload)| match payload {
+            View::Ready(Payload::Configuration(members)) => Some(&**members),
+            _ => None,
+        });
     named.last().cloned()
 }
 
@@ -334,7 +397,9 @@ impl Changes {
         match op {
             DiskOp::List => disk(op),
             DiskOp::Read { file, offset, len } => match disk(op)? {
-                DiskReply::Bytes(bytes) => Ok(DiskReply::Bytes(self.changed(file, *offset, *len, bytes))),
+                DiskReply::Bytes(bytes) => {
+                    Ok(DiskReply::Bytes(self.changed(file, *offset, *len, bytes)))
+                }
                 other => Ok(other),
             },
             DiskOp::Write { file, offset, bytes } | DiskOp::WriteSync { file, offset, bytes } => {
@@ -354,8 +419,13 @@ impl Changes {
     /// The bytes of a read, with the writes in its range.
     fn changed(&self, file: &FileName, from: u64, len: u64, bytes: Bytes) -> Bytes {
         let end = from.saturating_add(len);
-        let overlaps = |at: u64, written: &Bytes| at < end && at.saturating_add(written.len() as u64) > from;
-        let mut writes = self.0.iter().filter(|(of, at, written)| of == file && overlaps(*at, written)).peekable();
+        let overlaps =
+            |at: u64, written: &Bytes| at < end && at.saturating_add(written.len() as u64) > from;
+        let mut writes = self
+            .0
+            .iter()
+            .filter(|(of, at, written)| of == file && overlaps(*at, written))
+            .peekable();
         if writes.peek().is_none() {
             return bytes;
         }
@@ -371,7 +441,8 @@ impl Changes {
     }
 }
 
-/// Reads a snapshot, and passes each record after its header on. Returns the header if the snapshot is whole.
+/// Reads a snapshot, and passes each record after its header on. Returns the header if the snapshot
+/// is whole.
 ///
 /// # Errors
 /// If a record is damaged or missing, or the header names another entry. Also the errors of `take`.
@@ -386,9 +457,9 @@ pub fn read_snapshot<E: From<SnapshotFault>>(
             return Ok(record);
         }
         let mut read = |file| disk(&DiskOp::Read { file, offset, len: READ_BYTES });
-        match read(file_name(last))
-            .or_else(|error| if error == DiskError::NotFound { read(aside_name(last)) } else { Err(error) })
-        {
+        match read(file_name(last)).or_else(|error| {
+            if error == DiskError::NotFound { read(aside_name(last)) } else { Err(error) }
+        }) {
             Ok(DiskReply::Bytes(bytes)) if !bytes.is_empty() => {
                 offset += bytes.len() as u64;
                 records.add(&bytes);
@@ -410,10 +481,16 @@ pub fn read_snapshot<E: From<SnapshotFault>>(
     }
 }
 
-/// Copies the records of a snapshot after another header. The copy gets its name when it is durable.
-fn copy_snapshot(header: &SnapshotHeader, old: &mut Execute<'_>, new: &mut Execute<'_>) -> Result<(), RevivalError> {
+/// Copies the records of a snapshot after another header. The copy gets its name when it is
+/// durable.
+fn copy_snapshot(
+    header: &SnapshotHeader,
+    old: &mut Execute<'_>,
+    new: &mut Execute<'_>,
+) -> Result<(), RevivalError> {
     let (draft, mut offset) = (draft_name(header.last), 0);
-    let mut execute = |op| new(&op).map_err(|error| StoreError::Disk { doing: "writing a snapshot", error });
+    let mut execute =
+        |op| new(&op).map_err(|error| StoreError::Disk { doing: "writing a snapshot", error });
     execute(DiskOp::Create { file: draft.clone() })?;
     let mut write = |record: &[u8]| {
         let mut bytes = Vec::new();

@@ -22,8 +22,8 @@ pub struct Segments {
 #[derive(Clone, Debug)]
 struct Closed {
     file: FileName,
-    /// The log's last index when the segment was closed, lowered by later truncations. All entries of this and earlier
-    /// segments that still belong to the log are at or below it.
+    /// The log's last index when the segment was closed, lowered by later truncations. All entries
+    /// of this and earlier segments that still belong to the log are at or below it.
     end: LogIndex,
     /// The offset of its seal, which follows its last frame.
     seal_offset: u64,
@@ -84,7 +84,8 @@ impl Segments {
         Some(Seal { offset, next: next.unique })
     }
 
-    /// Keeps the segment that was added last until more than `purged` is purged, because it names the newest snapshot.
+    /// Keeps the segment that was added last until more than `purged` is purged, because it names
+    /// the newest snapshot.
     pub fn keep_publication(&mut self, purged: LogIndex) {
         self.closed.back_mut().into_iter().for_each(|closed| closed.published = Some(purged));
     }
@@ -127,7 +128,8 @@ impl Segments {
     }
 }
 
-/// The operations that make a segment, in order. The file gets its name only after its content is durable.
+/// The operations that make a segment, in order. The file gets its name only after its content is
+/// durable.
 #[must_use]
 pub fn make(header: &FileHeader, file: &FileName) -> VecDeque<DiskOp> {
     make_of(header, file, header.file_bytes)

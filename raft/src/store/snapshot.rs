@@ -1,9 +1,10 @@
 //! The file of a snapshot: its name, its first record, and the records after it.
 //!
-//! A snapshot is stored beside the log's segments, in `snap-<index>-<term>.data`, with 16 lower-case hex digits each. It gets this
-//! name when all of its bytes are durable. Before that it ends in `.draft`, or in `.part` if a leader sends it. A boot removes drafts,
-//! and keeps the part of a snapshot that has arrived. It renames whole ones to `.aside` and back, which makes their names durable. A
-//! file holds records only:
+//! A snapshot is stored beside the log's segments, in `snap-<index>-<term>.data`, with 16
+//! lower-case hex digits each. It gets this name when all of its bytes are durable. Before that it
+//! ends in `.draft`, or in `.part` if a leader sends it. A boot removes drafts, and keeps the part
+//! of a snapshot that has arrived. It renames whole ones to `.aside` and back, which makes their
+//! names durable. A file holds records only:
 //!
 //! ```text
 //!      0  4  bytes of content
@@ -20,8 +21,8 @@
 //!     48     the members at that entry: see [`super::configuration`]
 //! ```
 //!
-//! The other records are parts of the applier's state ([`crate::applier::snapshot`]). A file without the last part is no
-//! snapshot.
+//! The other records are parts of the applier's state ([`crate::applier::snapshot`]). A file
+//! without the last part is no snapshot.
 //!
 //! Not here: when a snapshot is taken, sent or read (`crate::node`).
 
@@ -65,7 +66,10 @@ pub enum SnapshotFault {
     #[error("found version {0} of a snapshot, expected at most {VERSION}")]
     Newer(u64),
     /// The header belongs to another snapshot.
-    #[error("found a snapshot of cluster {found_cluster} up to {found}, expected one of cluster {cluster} up to {expected}")]
+    #[error(
+        "found a snapshot of cluster {found_cluster} up to {found}, expected one of cluster \
+         {cluster} up to {expected}"
+    )]
     Another {
         /// The cluster in the file.
         found_cluster: ClusterId,
@@ -175,11 +179,21 @@ impl SnapshotHeader {
         }
         let version = u64_at(content, 8);
         if version != VERSION {
-            return Err(if version > VERSION { SnapshotFault::Newer(version) } else { SnapshotFault::Damaged });
+            return Err(if version > VERSION {
+                SnapshotFault::Newer(version)
+            } else {
+                SnapshotFault::Damaged
+            });
         }
-        let members = decode_configuration(&content.slice(48..), 0).map_err(|_| SnapshotFault::Damaged)?;
+        let members =
+            decode_configuration(&content.slice(48..), 0).map_err(|_| SnapshotFault::Damaged)?;
         let last = LogId::new(u64_at(content, 32), u64_at(content, 24));
-        Ok(Self { cluster: ClusterId(u64_at(content, 16)), last, hash: u64_at(content, 40), members })
+        Ok(Self {
+            cluster: ClusterId(u64_at(content, 16)),
+            last,
+            hash: u64_at(content, 40),
+            members,
+        })
     }
 }
 
@@ -190,7 +204,8 @@ pub fn put_record(content: &[u8], out: &mut Vec<u8>) {
 
 /// Adds a record whose content is in two pieces.
 pub(crate) fn put_record_of(content: [&[u8]; 2], out: &mut Vec<u8>) {
-    let length = u32::try_from(content[0].len() + content[1].len()).expect("a part is shorter than 4 GiB");
+    let length =
+        u32::try_from(content[0].len() + content[1].len()).expect("a part is shorter than 4 GiB");
     out.extend_from_slice(&length.to_le_bytes());
     out.extend_from_slice(&checksum(content).to_le_bytes());
     content.iter().for_each(|piece| out.extend_from_slice(piece));
@@ -220,15 +235,18 @@ impl Records {
 
     /// Like [`Self::add`], without a copy. Records share the memory of the piece in which they lie.
     pub(crate) fn add_shared(&mut self, bytes: Bytes) {
-        self.rest = if self.rest.is_empty() { bytes } else { [&self.rest[..], &bytes].concat().into() };
+        self.rest =
+            if self.rest.is_empty() { bytes } else { [&self.rest[..], &bytes].concat().into() };
     }
 
     /// Skips the next record, whose content has this length.
     pub(crate) const fn skip(&mut self, content_bytes: u64) {
-        self.unwanted = self.unwanted.saturating_add(content_bytes).saturating_add(RECORD_HEADER_BYTES as u64);
+        self.unwanted =
+            self.unwanted.saturating_add(content_bytes).saturating_add(RECORD_HEADER_BYTES as u64);
     }
 
-    /// Returns the number of skipped bytes after the next `pending` ones. The caller leaves them out.
+    /// Returns the number of skipped bytes after the next `pending` ones. The caller leaves them
+    /// out.
     pub(crate) const fn take_gap(&mut self, pending: u64) -> u64 {
         let gap = self.unwanted.saturating_sub(pending);
         self.unwanted -= gap;
@@ -264,17 +282,26 @@ impl Records {
     }
 }
 
-/// The length of the record at the beginning of some bytes, with its header; `None` if they are too few to tell.
+/// The length of the record at the beginning of some bytes, with its header; `None` if they are too
+/// few to tell.
 fn record_len(bytes: &[u8]) -> Result<Option<usize>, SnapshotFault> {
     let Some(header) = bytes.first_chunk::<RECORD_HEADER_BYTES>() else { return Ok(None) };
     let length = u32_at(header, 0) as usize;
-    if length > RECORD_BYTES_MAX { Err(SnapshotFault::Damaged) } else { Ok(Some(RECORD_HEADER_BYTES + length)) }
+    if length > RECORD_BYTES_MAX {
+        Err(SnapshotFault::Damaged)
+    } else {
+        Ok(Some(RECORD_HEADER_BYTES + length))
+    }
 }
 
 /// The content of a whole record.
 fn open_record(mut record: Bytes) -> Result<Bytes, SnapshotFault> {
     let content = record.split_off(RECORD_HEADER_BYTES);
-    if checksum([&content, &[]]) == u32_at(&record, 4) { Ok(content) } else { Err(SnapshotFault::Damaged) }
+    if checksum([&content, &[]]) == u32_at(&record, 4) {
+        Ok(content)
+    } else {
+        Err(SnapshotFault::Damaged)
+    }
 }
 
 #[cfg(test)]
@@ -304,7 +331,10 @@ mod tests {
         let mut bytes = Vec::new();
         contents.iter().for_each(|content| put_record(content, &mut bytes));
         for piece in [1, 7, 64, 1_000] {
-            assert_eq!(read(&bytes, piece), Ok(contents.iter().cloned().map(Bytes::from).collect()));
+            assert_eq!(
+                read(&bytes, piece),
+                Ok(contents.iter().cloned().map(Bytes::from).collect())
+            );
         }
         assert_eq!(SnapshotHeader::decode(&contents[0].clone().into()), Ok(header()));
     }
@@ -319,7 +349,8 @@ mod tests {
             changed[bit / 8] ^= 1 << (bit % 8);
             // A longer length asks for bytes that never come.
             assert!(
-                read(&changed, bytes.len()).is_ok_and(|found| found.len() < whole.len()) || read(&changed, 99).is_err(),
+                read(&changed, bytes.len()).is_ok_and(|found| found.len() < whole.len())
+                    || read(&changed, 99).is_err(),
                 "{bit}"
             );
         }
@@ -339,6 +370,9 @@ mod tests {
         assert_eq!(SnapshotHeader::decode(&content.clone().into()), Err(SnapshotFault::Newer(2)));
         content[8] = 0;
         assert_eq!(SnapshotHeader::decode(&content.into()), Err(SnapshotFault::Damaged));
-        assert_eq!(SnapshotHeader::decode(&Bytes::from_static(b"SQUALSNP")), Err(SnapshotFault::Damaged));
+        assert_eq!(
+            SnapshotHeader::decode(&Bytes::from_static(b"SQUALSNP")),
+            Err(SnapshotFault::Damaged)
+        );
     }
 }

@@ -8,8 +8,9 @@ use bytes::Bytes;
 
 use super::configuration::{MEMBER_BYTES_MAX, encode_configuration};
 use super::format::{
-    Cursor, FLAG_VOTE, FRAME_HEADER_BYTES, FrameHeader, KIND_COMMAND, KIND_CONFIGURATION, KIND_HARD_STATE, KIND_NOOP, KIND_PURGE,
-    KIND_SEALED, KIND_TRUNCATE, RECORD_HEADER_BYTES, RecordHeader, SECTOR_BYTES, SECTOR_ROOM_BYTES, frame_bytes,
+    Cursor, FLAG_VOTE, FRAME_HEADER_BYTES, FrameHeader, KIND_COMMAND, KIND_CONFIGURATION,
+    KIND_HARD_STATE, KIND_NOOP, KIND_PURGE, KIND_SEALED, KIND_TRUNCATE, RECORD_HEADER_BYTES,
+    RecordHeader, SECTOR_BYTES, SECTOR_ROOM_BYTES, frame_bytes,
 };
 use crate::checksum::{crc32c, crc32c_append};
 use crate::entry::{Entry, HardState, Payload, Persist};
@@ -18,7 +19,8 @@ use crate::types::{IoId, LogId};
 /// Number of record headers whose memory is kept from frame to frame.
 const HEADERS_KEPT_MAX: usize = 4096;
 
-/// Length of the parts in which payloads are checksummed and copied. A part and its copy fit into the processor's cache.
+/// Length of the parts in which payloads are checksummed and copied. A part and its copy fit into
+/// the processor's cache.
 const PART_BYTES: usize = 32 << 10;
 
 /// Encodes frames. It reuses its own buffers, and allocates only the bytes that go to the disk.
@@ -43,9 +45,17 @@ impl FrameWriter {
         #[cfg(feature = "mutants")]
         let forgets = self.forgets_truncations;
         #[cfg(feature = "mutants")]
-        let items = items.filter(move |item| !(forgets && matches!(item, Persist::Truncate { .. })));
+        let items =
+            items.filter(move |item| !(forgets && matches!(item, Persist::Truncate { .. })));
         let (records, payload_bytes) = self.measure(items.clone());
-        let mut header = FrameHeader { sequence: at.sequence, chain: at.chain, records, payload_bytes, io, records_checksum: 0 };
+        let mut header = FrameHeader {
+            sequence: at.sequence,
+            chain: at.chain,
+            records,
+            payload_bytes,
+            io,
+            records_checksum: 0,
+        };
         let body = header.body_bytes().expect("the queue is cut into frames that fit");
         let size = frame_bytes(body);
         let mut frame = Vec::with_capacity(size);
@@ -55,27 +65,43 @@ impl FrameWriter {
             self.fill_sectors(&mut frame, at.stamp(), records, items)
         };
         assert_eq!(frame.len(), size, "a frame is as long as its header says");
-        let checksum = header.encode_into(at.seed, frame.first_chunk_mut().expect("a frame begins with its header"));
+        let checksum = header
+            .encode_into(at.seed, frame.first_chunk_mut().expect("a frame begins with its header"));
         *at = at.behind(checksum, size as u64);
         frame.into()
     }
 
-    /// Encodes the frame that records the purge of the log's head up to `through`, and moves the cursor after it.
+    /// Encodes the frame that records the purge of the log's head up to `through`, and moves the
+    /// cursor after it.
     pub fn encode_purge(&mut self, at: &mut Cursor, io: IoId, through: LogId) -> Bytes {
         self.encode_publication(at, io, through, &[])
     }
 
-    /// As [`Self::encode_purge`], with the first record of the snapshot that has the removed entries.
-    pub fn encode_publication(&mut self, at: &mut Cursor, io: IoId, through: LogId, snapshot: &[u8]) -> Bytes {
+    /// As [`Self::encode_purge`], with the first record of the snapshot that has the removed
+    /// entries.
+    pub fn encode_publication(
+        &mut self,
+        at: &mut Cursor,
+        io: IoId,
+        through: LogId,
+        snapshot: &[u8],
+    ) -> Bytes {
         encode_alone(at, io, entry(through, KIND_PURGE, snapshot), snapshot)
     }
 
-    /// Encodes the frame that closes a segment. No frame follows it there, so the caller's cursor stays where it is.
+    /// Encodes the frame that closes a segment. No frame follows it there, so the caller's cursor
+    /// stays where it is.
     pub fn encode_seal(&mut self, mut at: Cursor, io: IoId, next: u64) -> Bytes {
-        encode_alone(&mut at, io, RecordHeader { kind: KIND_SEALED, index: next, ..RecordHeader::default() }, &[])
+        encode_alone(
+            &mut at,
+            io,
+            RecordHeader { kind: KIND_SEALED, index: next, ..RecordHeader::default() },
+            &[],
+        )
     }
 
-    /// Fills a frame of one sector, whose only stamp comes last. Returns the checksum of the record headers.
+    /// Fills a frame of one sector, whose only stamp comes last. Returns the checksum of the record
+    /// headers.
     fn fill_one_sector<'a>(
         &mut self,
         frame: &mut Vec<u8>,
@@ -97,8 +123,9 @@ impl FrameWriter {
         crc32c(headers)
     }
 
-    /// As [`Self::fill_one_sector`], for frames of any length. Headers are kept apart until all of them are complete. So
-    /// payloads can be copied part by part, while each part is still in the processor's cache.
+    /// As [`Self::fill_one_sector`], for frames of any length. Headers are kept apart until all of
+    /// them are complete. So payloads can be copied part by part, while each part is still in the
+    /// processor's cache.
     fn fill_sectors<'a>(
         &mut self,
         frame: &mut Vec<u8>,
@@ -107,7 +134,8 @@ impl FrameWriter {
         items: impl Iterator<Item = &'a Persist>,
     ) -> u32 {
         let mut sectors = Sectors { buffer: frame, stamp, room: SECTOR_ROOM_BYTES };
-        sectors.put_zeros(FRAME_HEADER_BYTES + records as usize * RECORD_HEADER_BYTES); // room for the headers
+        // room for the headers
+        sectors.put_zeros(FRAME_HEADER_BYTES + records as usize * RECORD_HEADER_BYTES);
         let headers = &mut self.headers;
         each_record(&mut self.configuration, items, |mut header, payload| {
             for part in payload.chunks(PART_BYTES) {
@@ -143,8 +171,8 @@ impl FrameWriter {
     }
 }
 
-/// Calls `put` with the header and the payload of each record, in order. `put` must add the payload's checksum to the
-/// header.
+/// Calls `put` with the header and the payload of each record, in order. `put` must add the
+/// payload's checksum to the header.
 #[inline]
 fn each_record<'a>(
     configuration: &mut Vec<u8>,
@@ -155,7 +183,10 @@ fn each_record<'a>(
         match item {
             Persist::HardState(state) => put(hard_state(state), &[]),
             Persist::Truncate { last } => {
-                put(RecordHeader { kind: KIND_TRUNCATE, index: last.0, ..RecordHeader::default() }, &[]);
+                put(
+                    RecordHeader { kind: KIND_TRUNCATE, index: last.0, ..RecordHeader::default() },
+                    &[],
+                );
             }
             Persist::Append(entries) => {
                 for one in entries.iter() {
@@ -186,7 +217,8 @@ fn encode_alone(at: &mut Cursor, io: IoId, record: RecordHeader, payload: &[u8])
         io,
         records_checksum: crc32c(&identifiers),
     };
-    let checksum = header.encode_into(at.seed, frame.first_chunk_mut().expect("a frame begins with its header"));
+    let checksum = header
+        .encode_into(at.seed, frame.first_chunk_mut().expect("a frame begins with its header"));
     *at = at.behind(checksum, frame.len() as u64);
     frame.into()
 }
@@ -199,18 +231,23 @@ fn begin_one_sector(frame: &mut Vec<u8>, stamp: u32) -> &mut [u8] {
     &mut room[FRAME_HEADER_BYTES..]
 }
 
-/// Upper bound of the bytes that a value adds to a frame's body. It is generous for configurations, because they are rare.
+/// Upper bound of the bytes that a value adds to a frame's body. It is generous for configurations,
+/// because they are rare.
 pub(super) fn body_bytes_at_most(item: &Persist) -> u64 {
     const HEADER: u64 = RECORD_HEADER_BYTES as u64;
     match item {
-        Persist::Append(entries) => entries.iter().map(|entry| HEADER + payload_bytes_at_most(entry)).sum(),
+        Persist::Append(entries) => {
+            entries.iter().map(|entry| HEADER + payload_bytes_at_most(entry)).sum()
+        }
         Persist::HardState(_) | Persist::Truncate { .. } => HEADER,
     }
 }
 
 fn payload_bytes_at_most(entry: &Entry) -> u64 {
     match &entry.payload {
-        Payload::Configuration(configuration) => 24 + MEMBER_BYTES_MAX * configuration.members().len() as u64,
+        Payload::Configuration(configuration) => {
+            24 + MEMBER_BYTES_MAX * configuration.members().len() as u64
+        }
         other => other.len_bytes(),
     }
 }
@@ -311,14 +348,23 @@ mod tests {
     }
 
     fn append(payloads: impl IntoIterator<Item = Payload>) -> Persist {
-        let entries = (1..).zip(payloads).map(|(index, payload)| Entry { id: LogId::new(1, index), payload });
+        let entries =
+            (1..).zip(payloads).map(|(index, payload)| Entry { id: LogId::new(1, index), payload });
         Persist::Append(entries.collect::<Vec<_>>().into())
     }
 
     #[test]
     fn the_bound_of_a_body_is_exact_without_configurations() {
-        let entries = append([Payload::Noop, Payload::Command(Bytes::new()), Payload::Command(vec![7; 900].into())]);
-        for item in [entries, Persist::HardState(HardState::default()), Persist::Truncate { last: LogIndex(1) }] {
+        let entries = append([
+            Payload::Noop,
+            Payload::Command(Bytes::new()),
+            Payload::Command(vec![7; 900].into()),
+        ]);
+        for item in [
+            entries,
+            Persist::HardState(HardState::default()),
+            Persist::Truncate { last: LogIndex(1) },
+        ] {
             assert_eq!(body_bytes_at_most(&item), body_bytes(&item), "{item:?}");
         }
     }
@@ -328,13 +374,23 @@ mod tests {
     fn the_bound_of_a_body_holds_for_the_longest_configurations() {
         for count in [1, 2, 7] {
             let (nodes, incarnation) = (|| (1..=count).map(NodeId), Incarnation(1));
-            let detail =
-                |node| Detail { node, incarnation, is_witness: false, address: Some("a".repeat(ADDRESS_BYTES_MAX).into()) };
+            let detail = |node| Detail {
+                node,
+                incarnation,
+                is_witness: false,
+                address: Some("a".repeat(ADDRESS_BYTES_MAX).into()),
+            };
             let details = Details { latest: incarnation, members: nodes().map(detail).collect() };
-            let joint = Configuration::from_parts(nodes(), nodes(), []).expect("voters").with_details(details).expect("members");
+            let joint = Configuration::from_parts(nodes(), nodes(), [])
+                .expect("voters")
+                .with_details(details)
+                .expect("members");
             let item = append([Payload::Configuration(joint.into())]);
             let (bound, bytes) = (body_bytes_at_most(&item), body_bytes(&item));
-            assert!((bytes..2 * bytes).contains(&bound), "found a bound of {bound} for {bytes} bytes");
+            assert!(
+                (bytes..2 * bytes).contains(&bound),
+                "found a bound of {bound} for {bytes} bytes"
+            );
         }
     }
 }

@@ -1,7 +1,8 @@
 //! One shared run of zeros, and the search for bytes that are not zero.
 //!
-//! The log writes these zeros, and a simulated disk returns them for space that was never written. They are recognised without
-//! a comparison. That matters because each start reads the whole reserve of a segment, by default 64 MiB.
+//! The log writes these zeros, and a simulated disk returns them for space that was never written.
+//! They are recognised without a comparison. That matters because each start reads the whole
+//! reserve of a segment, by default 64 MiB.
 
 use std::sync::LazyLock;
 

@@ -1,8 +1,9 @@
 //! A node applies each committed command once and in order, and then answers.
 //!
-//! Stories end at `commits up to` and `may answer at`. These tests cover the rest of the paper's rules on whole nodes, whose
-//! disks and messages are moved by hand.
-//! Not here: sessions and state machines alone (`src/applier`), waiting clients (`src/node/waiting.rs`).
+//! Stories end at `commits up to` and `may answer at`. These tests cover the rest of the paper's
+//! rules on whole nodes, whose disks and messages are moved by hand.
+//! Not here: sessions and state machines alone (`src/applier`), waiting clients
+//! (`src/node/waiting.rs`).
 
 use bytes::Bytes;
 use squall_raft::node::Node;
@@ -19,7 +20,9 @@ use crate::member::{Member, Told, command, config};
 /// Delivers all messages and completes all disk operations until nothing is left to do.
 fn talk(members: &mut [Member<Told>; 2]) {
     members.iter_mut().for_each(Member::disk_works);
-    while let Some((from, message)) = (0..2).find_map(|from| Some((NodeId(from as u64 + 1), members[from].sent.pop_front()?))) {
+    while let Some((from, message)) =
+        (0..2).find_map(|from| Some((NodeId(from as u64 + 1), members[from].sent.pop_front()?)))
+    {
         let to = &mut members[usize::from(message.envelope.to.node == NodeId(2))];
         to.input(Input::Message { from, message });
         to.disk_works();
@@ -43,7 +46,10 @@ fn leader() -> Member<Told> {
     one.disk_works();
     one.ask(1, Request::Register);
     one.disk_works();
-    assert_eq!(one.events(), [Applied(1), Applied(2), Replied(1, Reply::Registered { session: SESSION })]);
+    assert_eq!(
+        one.events(),
+        [Applied(1), Applied(2), Replied(1, Reply::Registered { session: SESSION })]
+    );
     one
 }
 
@@ -54,7 +60,10 @@ fn a_command_is_answered_when_it_is_applied_and_not_before() {
     one.command(3, SESSION, 2, b"b");
     assert_eq!(one.events(), [], "neither is committed, so neither is applied");
     one.disk_works();
-    assert_eq!(one.events(), [Applied(3), Replied(2, output(3, b"a")), Applied(4), Replied(3, output(4, b"b"))]);
+    assert_eq!(
+        one.events(),
+        [Applied(3), Replied(2, output(3, b"a")), Applied(4), Replied(3, output(4, b"b"))]
+    );
 }
 
 #[test]
@@ -66,12 +75,20 @@ fn a_read_waits_until_what_it_must_see_is_applied_and_for_nothing_else() {
         assert!(one.disk_works_once(), "the vote is being written");
     }
     one.query(1);
-    assert_eq!(one.events(), [], "it leads for sure, and has not applied what earlier leaders may have committed");
+    assert_eq!(
+        one.events(),
+        [],
+        "it leads for sure, and has not applied what earlier leaders may have committed"
+    );
     one.disk_works();
     assert_eq!(one.events(), [Applied(1), Replied(1, answered(1, b""))]);
     one.ask(2, Request::Register);
     one.query(3);
-    assert_eq!(one.events(), [Replied(3, answered(1, b""))], "what is not committed it need not see");
+    assert_eq!(
+        one.events(),
+        [Replied(3, answered(1, b""))],
+        "what is not committed it need not see"
+    );
 }
 
 #[test]
@@ -90,14 +107,19 @@ fn a_node_that_was_started_again_applies_its_log_again() {
     assert_eq!(one.events(), [Replied(4, answered(5, b"ab"))]);
 }
 
-/// A log may exceed the memory of its node. Evicted payloads are read back when they are due to be applied.
+/// A log may exceed the memory of its node. Evicted payloads are read back when they are due to be
+/// applied.
 #[test]
 fn a_log_that_is_not_kept_in_memory_is_applied_all_the_same() {
     let mut one = leader();
     one.limit_cache(0);
     one.command(2, SESSION, 1, b"some");
     one.disk_works();
-    assert_eq!(one.events(), [Applied(4), Replied(2, output(4, b"some"))], "nobody has to read what is at hand");
+    assert_eq!(
+        one.events(),
+        [Applied(4), Replied(2, output(4, b"some"))],
+        "nobody has to read what is at hand"
+    );
     one.command(3, SESSION, 2, b"thing");
     one.disk_works();
     assert_eq!(one.cached_bytes(), 0);
@@ -137,10 +159,14 @@ fn a_follower_applies_in_order_what_it_learns_is_committed() {
     both[0].tick();
     talk(&mut both);
     assert_eq!(both[1].events(), [Applied(3), Applied(4)]);
-    assert_eq!(both[1].node.applier().map(|applier| applier.machine().0.clone()), Some(b"ab".to_vec()));
+    assert_eq!(
+        both[1].node.applier().map(|applier| applier.machine().0.clone()),
+        Some(b"ab".to_vec())
+    );
 }
 
-/// Found by the simulator (`seeds/swarm-f7743e11.ron`): a read in the same batch made the follower forget the waiting client.
+/// Found by the simulator (`seeds/swarm-f7743e11.ron`): a read in the same batch made the follower
+/// forget the waiting client.
 #[test]
 fn a_command_that_is_passed_on_is_answered_whatever_came_with_it() {
     let query = || Request::Query { query: Bytes::new() };
@@ -204,7 +230,11 @@ fn sessions_that_nobody_uses_are_closed() {
     assert_eq!(use_it(&mut one, used), Reply::SessionExpired);
     let entries = one.node.core().map(|core| core.log().last().index);
     wait(&mut one, 5_000_000_000);
-    assert_eq!(one.node.core().map(|core| core.log().last().index), entries, "without sessions nobody needs the time");
+    assert_eq!(
+        one.node.core().map(|core| core.log().last().index),
+        entries,
+        "without sessions nobody needs the time"
+    );
 }
 
 /// Nothing records the effect of purged entries on the state machine.

@@ -1,8 +1,9 @@
-//! A batch of proposals against the same proposals one by one: each proposal has the same outcome, and all logs end up equal.
+//! A batch of proposals against the same proposals one by one: each proposal has the same outcome,
+//! and all logs end up equal.
 //!
-//! The time of sending is not compared, because batches exist to change it. For the same reason, forwarded proposals arrive
-//! before any acknowledgement. Otherwise a leader at its limits would accept different proposals, depending on how soon it is
-//! rid of older ones.
+//! The time of sending is not compared, because batches exist to change it. For the same reason,
+//! forwarded proposals arrive before any acknowledgement. Otherwise a leader at its limits would
+//! accept different proposals, depending on how soon it is rid of older ones.
 //! Not here: a batch on the network (`stories/proposals-of-a-batch-travel-together.story`).
 
 use std::collections::{BTreeMap, VecDeque};
@@ -20,7 +21,8 @@ use squall_raft::types::{BootNumber, ClusterId, IoId, LocalTime, LogId, LogIndex
 
 #[derive(Clone, Debug)]
 enum Step {
-    /// Proposes commands of these sizes on a node; the flag says whether a command may be forwarded.
+    /// Proposes commands of these sizes on a node; the flag says whether a command may be
+    /// forwarded.
     Propose { node: usize, commands: Vec<(usize, bool)> },
     /// Writes and delivers everything.
     Settle,
@@ -57,7 +59,11 @@ impl Cluster {
             let mut config = Config::new(ClusterId(7), NodeId(node), members.clone());
             (config.limits, config.forward_proposals) = (limits, true);
             config.validate().expect("limits are valid");
-            Core::new(config, Boot { now: LocalTime(0), entropy: node, number: BootNumber(1) }, Restored::default())
+            Core::new(
+                config,
+                Boot { now: LocalTime(0), entropy: node, number: BootNumber(1) },
+                Restored::default(),
+            )
         };
         let mut cluster = Self {
             cores: (1..=3).map(core).collect(),
@@ -97,7 +103,10 @@ impl Cluster {
 
     fn settle(&mut self) {
         loop {
-            let passed_on = self.network.iter().position(|message| matches!(message.body, Body::Forward { .. }));
+            let passed_on = self
+                .network
+                .iter()
+                .position(|message| matches!(message.body, Body::Forward { .. }));
             if let Some(message) = passed_on.and_then(|position| self.network.remove(position)) {
                 self.deliver(message);
             } else if let Some(at) = (0..3).find(|at| self.written[*at] != IoId::NOTHING) {
@@ -113,9 +122,19 @@ impl Cluster {
 
     fn deliver(&mut self, message: Message) {
         if let Body::Append { entries, .. } = &message.body {
-            let (limits, bytes) = (self.cores[0].limits(), entries.iter().map(|entry| entry.payload.len_bytes()).sum::<u64>());
-            assert!(entries.len() <= limits.append_entries_max as usize, "an append of {} entries", entries.len());
-            assert!(entries.len() == 1 || bytes <= limits.append_bytes_max, "an append of {bytes} bytes");
+            let (limits, bytes) = (
+                self.cores[0].limits(),
+                entries.iter().map(|entry| entry.payload.len_bytes()).sum::<u64>(),
+            );
+            assert!(
+                entries.len() <= limits.append_entries_max as usize,
+                "an append of {} entries",
+                entries.len()
+            );
+            assert!(
+                entries.len() == 1 || bytes <= limits.append_bytes_max,
+                "an append of {bytes} bytes"
+            );
         }
         let at = usize::try_from(message.envelope.to.node.0 - 1).expect("a small number");
         self.input(at, Input::Message { from: message.envelope.from.node, message });
@@ -133,11 +152,14 @@ impl Cluster {
             match step {
                 Step::Settle => self.settle(),
                 Step::Propose { node, commands } => {
-                    let proposals: Vec<_> = commands.iter().map(|command| self.proposal(*command)).collect();
+                    let proposals: Vec<_> =
+                        commands.iter().map(|command| self.proposal(*command)).collect();
                     if together {
                         self.input(*node, Input::Propose(Proposals::Many(proposals)));
                     } else {
-                        proposals.into_iter().for_each(|one| self.input(*node, Input::Propose(one.into())));
+                        proposals
+                            .into_iter()
+                            .for_each(|one| self.input(*node, Input::Propose(one.into())));
                     }
                 }
             }
@@ -155,33 +177,43 @@ impl Cluster {
 fn step() -> impl Strategy<Value = Step> {
     let commands = prop::collection::vec((1..14usize, any::<bool>()), 0..8);
     prop_oneof![
-        4 => (prop_oneof![4 => Just(0), 1 => 1..3usize], commands).prop_map(|(node, commands)| Step::Propose { node, commands }),
+        4 => (prop_oneof![4 => Just(0), 1 => 1..3usize], commands)
+            .prop_map(|(node, commands)| Step::Propose { node, commands }),
         1 => Just(Step::Settle),
     ]
 }
 
 fn limits() -> impl Strategy<Value = Limits> {
-    (1..5u32, 1..5u32, 12..40u64, 20..120u64).prop_map(|(appends, entries, append_bytes, uncommitted)| Limits {
-        inflight_appends_max: appends,
-        append_entries_max: entries,
-        append_bytes_max: append_bytes,
-        inflight_bytes_max: append_bytes,
-        command_bytes_max: 12,
-        uncommitted_bytes_max: uncommitted,
-        ..Limits::default()
-    })
+    (1..5u32, 1..5u32, 12..40u64, 20..120u64).prop_map(
+        |(appends, entries, append_bytes, uncommitted)| Limits {
+            inflight_appends_max: appends,
+            append_entries_max: entries,
+            append_bytes_max: append_bytes,
+            inflight_bytes_max: append_bytes,
+            command_bytes_max: 12,
+            uncommitted_bytes_max: uncommitted,
+            ..Limits::default()
+        },
+    )
 }
 
 proptest! {
     #![proptest_config(squall_effort::cases(256))]
 
     #[test]
-    fn a_batch_equals_its_proposals_one_by_one(limits in limits(), steps in prop::collection::vec(step(), 1..20)) {
+    fn a_batch_equals_its_proposals_one_by_one(
+        limits in limits(), steps in prop::collection::vec(step(), 1..20)
+    ) {
         let arm = |together| Cluster::led_by_the_first(limits).run(&steps, together);
         let (one_by_one, together) = (arm(false), arm(true));
-        let asked: usize = steps.iter().map(|step| if let Step::Propose { commands, .. } = step { commands.len() } else { 0 }).sum();
+        let asked: usize = steps.iter().map(
+            |step| if let Step::Propose { commands, .. } = step { commands.len() } else { 0 }
+        ).sum();
         prop_assert_eq!(one_by_one.outcomes.len(), asked);
-        prop_assert!(one_by_one.logs.iter().all(|log| *log == one_by_one.logs[0]), "everybody has everything in the end");
+        prop_assert!(
+            one_by_one.logs.iter().all(|log| *log == one_by_one.logs[0]),
+            "everybody has everything in the end"
+        );
         prop_assert_eq!(one_by_one, together);
     }
 }

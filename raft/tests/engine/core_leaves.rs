@@ -1,7 +1,8 @@
-//! The pure leaf modules of the core against brute-force twins that evaluate a whole history each time.
+//! The pure leaf modules of the core against brute-force twins that evaluate a whole history each
+//! time.
 //!
-//! The twins of the quorum arithmetic and of the in-flight window stand beside their modules (`raft/src/core/quorum.rs`,
-//! `inflight.rs`), because they have only a few lines each.
+//! The twins of the quorum arithmetic and of the in-flight window stand beside their modules
+//! (`raft/src/core/quorum.rs`, `inflight.rs`), because they have only a few lines each.
 //! Not here: the modules working together (`core_cluster`).
 
 use bytes::Bytes;
@@ -50,16 +51,23 @@ mod progress {
         }
 
         fn matched(&self) -> u64 {
-            self.events.iter().map(|event| if let Event::Appended(matched) = event { *matched } else { 0 }).max().unwrap_or(0)
+            self.events
+                .iter()
+                .map(|event| if let Event::Appended(matched) = event { *matched } else { 0 })
+                .max()
+                .unwrap_or(0)
         }
 
-        /// The start of the current session: the number of events before it, its first index, and its number.
+        /// The start of the current session: the number of events before it, its first index, and
+        /// its number.
         fn session(&self) -> (usize, u64, u32) {
             let mut found = (0, self.first, 1);
             for (at, event) in self.events.iter().enumerate() {
                 let began = match event {
                     Event::Behind(agreed) => Some(*agreed),
-                    Event::Answered { tail, .. } if self.upto(at).shows_a_gap(*event) => Some(*tail),
+                    Event::Answered { tail, .. } if self.upto(at).shows_a_gap(*event) => {
+                        Some(*tail)
+                    }
                     _ => None,
                 };
                 if let Some(agreed) = began {
@@ -88,7 +96,10 @@ mod progress {
             let Event::Answered { round, tail } = event else { return false };
             !self.probing()
                 && self.checkpoint().is_some_and(|(since, before)| {
-                    round >= since && tail + 1 < before && tail + 1 < self.next() && self.matched() < before - 1
+                    round >= since
+                        && tail + 1 < before
+                        && tail + 1 < self.next()
+                        && self.matched() < before - 1
                 })
         }
 
@@ -97,7 +108,10 @@ mod progress {
             let (begin, base, _) = self.session();
             (begin..self.events.len()).find(|at| {
                 let matched_before = self.upto(*at).matched();
-                matches!(self.events[*at], Event::Appended(matched) if matched + 1 >= base.max(matched_before + 1))
+                matches!(
+                    self.events[*at],
+                    Event::Appended(matched) if matched + 1 >= base.max(matched_before + 1)
+                )
             })
         }
 
@@ -112,7 +126,9 @@ mod progress {
             for at in begin..end {
                 match self.events[at] {
                     Event::Sent(sent) => probe = Some(sent),
-                    Event::Answered { round, tail } if self.upto(at).checkpoint().is_some_and(|(since, _)| round >= since) => {
+                    Event::Answered { round, tail }
+                        if self.upto(at).checkpoint().is_some_and(|(since, _)| round >= since) =>
+                    {
                         probe = probe.filter(|end| *end <= tail);
                     }
                     _ => {}
@@ -128,8 +144,8 @@ mod progress {
                 _ => None,
             });
             let all = self.probe_before(agreed_at).into_iter().chain(streamed);
-            // An append up to `matched` is acknowledged: by an answer of this session, or by an earlier session that matched
-            // more.
+            // An append up to `matched` is acknowledged: by an answer of this session, or by an
+            // earlier session that matched more.
             Some(all.filter(|end| *end > self.matched()).collect())
         }
 
@@ -137,7 +153,9 @@ mod progress {
             let (_, base, _) = self.session();
             let known = base.max(self.matched() + 1);
             let Some(agreed_at) = self.agreed_at() else { return known };
-            let streamed = self.events[agreed_at..].iter().map(|event| if let Event::Sent(end) = event { end + 1 } else { 0 });
+            let streamed = self.events[agreed_at..]
+                .iter()
+                .map(|event| if let Event::Sent(end) = event { end + 1 } else { 0 });
             let probed = self.probe_before(agreed_at).map_or(0, |end| end + 1);
             known.max(probed).max(streamed.max().unwrap_or(0))
         }
@@ -147,11 +165,19 @@ mod progress {
             let may_send = match &in_flight {
                 None => self.probe_before(self.events.len()).is_none(),
                 Some(in_flight) => {
-                    let (waiting, sent) = ((self.next()..=last).count(), (self.matched() + 1..self.next()).count());
-                    waiting >= sent.div_ceil(5).clamp(1, 3) && (in_flight.len() as u64) < u64::from(room)
+                    let (waiting, sent) =
+                        ((self.next()..=last).count(), (self.matched() + 1..self.next()).count());
+                    waiting >= sent.div_ceil(5).clamp(1, 3)
+                        && (in_flight.len() as u64) < u64::from(room)
                 }
             };
-            Standing { matched: self.matched(), next: self.next(), session: self.session().2, in_flight, may_send }
+            Standing {
+                matched: self.matched(),
+                next: self.next(),
+                session: self.session().2,
+                in_flight,
+                may_send,
+            }
         }
     }
 
@@ -160,7 +186,9 @@ mod progress {
             matched: progress.matched.0,
             next: progress.next.0,
             session: progress.session,
-            in_flight: progress.inflight().map(|inflight| inflight.ends().map(|end| end.0).collect()),
+            in_flight: progress
+                .inflight()
+                .map(|inflight| inflight.ends().map(|end| end.0).collect()),
             may_send: progress.may_send(LogIndex(last), room),
         }
     }
@@ -181,7 +209,8 @@ mod progress {
             6 => (0..30u64).prop_map(Step::Appended),
             1 => (0..30u64).prop_map(Step::Behind),
             3 => Just(Step::Beat),
-            3 => ((0..4u64), 0..30u64).prop_map(|(rounds_ago, tail)| Step::Answered { rounds_ago, tail }),
+            3 => ((0..4u64), 0..30u64)
+                .prop_map(|(rounds_ago, tail)| Step::Answered { rounds_ago, tail }),
         ]
     }
 
@@ -196,7 +225,8 @@ mod progress {
         ) {
             const LAST: u64 = 30;
             let room = Room { appends_max, bytes_max: u64::MAX };
-            let (mut progress, mut history, mut round) = (Progress::new(LogIndex(first)), History { first, events: Vec::new() }, 0);
+            let (mut progress, mut history, mut round) =
+                (Progress::new(LogIndex(first)), History { first, events: Vec::new() }, 0);
             for step in steps {
                 match step {
                     Step::Send(more) => {
@@ -204,7 +234,8 @@ mod progress {
                             continue;
                         }
                         // A stream sends at least one entry; a probe may be empty.
-                        let least = if progress.inflight().is_some() { progress.next.0 } else { progress.next.0 - 1 };
+                        let least = if progress.inflight()
+                            .is_some() { progress.next.0 } else { progress.next.0 - 1 };
                         let end = (least + more).min(LAST).max(least);
                         progress.sent(Sent { end: LogIndex(end), bytes: 1 });
                         history.events.push(Event::Sent(end));
@@ -223,13 +254,19 @@ mod progress {
                         history.events.push(Event::Beat(round));
                     }
                     Step::Answered { rounds_ago, tail } => {
-                        let answered = Event::Answered { round: round.saturating_sub(rounds_ago), tail };
+                        let answered =
+                            Event::Answered { round: round.saturating_sub(rounds_ago), tail };
                         let Event::Answered { round, .. } = answered else { continue };
                         progress.heartbeat_answered(round, LogIndex(tail));
                         history.events.push(answered);
                     }
                 }
-                prop_assert_eq!(standing(&progress, LAST, room), history.standing(LAST, appends_max), "{:?}", history);
+                prop_assert_eq!(
+                    standing(&progress, LAST, room),
+                    history.standing(LAST, appends_max),
+                    "{:?}",
+                    history
+                );
                 prop_assert!(progress.matched < progress.next);
             }
         }
@@ -259,7 +296,8 @@ mod log_view {
             1 => Just(Content::Damaged),
         ];
         prop_oneof![
-            5 => (prop_oneof![4 => Just(0u64), 1 => 1..3u64], content).prop_map(|(rise, content)| Step::Append { rise, content }),
+            5 => (prop_oneof![4 => Just(0u64), 1 => 1..3u64], content)
+                .prop_map(|(rise, content)| Step::Append { rise, content }),
             1 => (0..20u64).prop_map(Step::Truncate),
         ]
     }
@@ -282,17 +320,25 @@ mod log_view {
         })
     }
 
-    /// The lengths of a run of entries, by definition; `None` if the first payload is not in memory.
+    /// The lengths of a run of entries, by definition; `None` if the first payload is not in
+    /// memory.
     fn run(twin: &Twin, from: u64, bytes_max: u64, entries_max: u32) -> Option<Vec<usize>> {
-        let behind: Vec<Content> =
-            twin.iter().skip(usize::try_from(from - 1).unwrap_or(usize::MAX)).map(|(_, content)| *content).collect();
-        let ready: Vec<usize> =
-            behind.iter().map_while(|content| if let Content::Ready(len) = content { Some(*len) } else { None }).collect();
+        let behind: Vec<Content> = twin
+            .iter()
+            .skip(usize::try_from(from - 1).unwrap_or(usize::MAX))
+            .map(|(_, content)| *content)
+            .collect();
+        let ready: Vec<usize> = behind
+            .iter()
+            .map_while(|content| if let Content::Ready(len) = content { Some(*len) } else { None })
+            .collect();
         if ready.is_empty() && !behind.is_empty() {
             return None;
         }
         let fits = |count: &usize| {
-            *count <= 1 || (*count <= entries_max as usize && ready[..*count].iter().sum::<usize>() as u64 <= bytes_max)
+            *count <= 1
+                || (*count <= entries_max as usize
+                    && ready[..*count].iter().sum::<usize>() as u64 <= bytes_max)
         };
         let most = (0..=ready.len()).rev().find(fits).unwrap_or(0);
         Some(ready[..most].to_vec())
@@ -314,7 +360,8 @@ mod log_view {
                         let term = Term(twin.last().map_or(1, |(term, _)| term.0) + rise);
                         let id = LogId { term, index: LogIndex(twin.len() as u64 + 1) };
                         match content {
-                            Content::Ready(len) => _ = log.append(&Entry { id, payload: payload(len) }),
+                            Content::Ready(len) =>
+                                _ = log.append(&Entry { id, payload: payload(len) }),
                             Content::Pending => log.append_stored(id, 40, 7),
                             Content::Damaged => log.append_damaged(id),
                         }
@@ -326,22 +373,30 @@ mod log_view {
                     }
                 }
             }
-            let term = |index: u64| index.checked_sub(1).map_or(Some(Term(0)), |at| Some(twin.get(usize::try_from(at).ok()?)?.0));
+            let term = |index: u64| index.checked_sub(1)
+                .map_or(Some(Term(0)), |at| Some(twin.get(usize::try_from(at).ok()?)?.0));
             for index in 0..twin.len() as u64 + 3 {
                 prop_assert_eq!(log.term_at(LogIndex(index)), term(index));
-                let prefix = usize::try_from(index).ok().filter(|len| *len <= twin.len()).map(|len| hash(&twin[..len].to_vec()));
+                let prefix = usize::try_from(index)
+                    .ok().filter(|len| *len <= twin.len()).map(|len| hash(&twin[..len].to_vec()));
                 prop_assert_eq!(log.hash_at(LogIndex(index)), prefix);
             }
             let last = twin.len() as u64;
-            prop_assert_eq!(log.last(), LogId { term: term(last).unwrap_or_default(), index: LogIndex(last) });
-            let not_above = (0..=bound_index.min(last)).rev().find(|index| term(*index).is_some_and(|term| term.0 <= bound_term));
+            prop_assert_eq!(
+                log.last(), LogId { term: term(last).unwrap_or_default(), index: LogIndex(last) }
+            );
+            let not_above = (0..=bound_index.min(last))
+                .rev().find(|index| term(*index).is_some_and(|term| term.0 <= bound_term));
             let not_above = not_above.unwrap_or(0);
             prop_assert_eq!(
                 log.last_not_above(LogId::new(bound_term, bound_index)),
                 LogId { term: term(not_above).unwrap_or_default(), index: LogIndex(not_above) }
             );
             let found = match log.entries(LogIndex(from), bytes_max, entries_max) {
-                View::Ready(run) => Some(run.iter().map(|entry| usize::try_from(entry.payload.len_bytes()).unwrap_or(0)).collect()),
+                View::Ready(run) => Some(
+                    run.iter().map(|entry| usize::try_from(entry.payload.len_bytes()).unwrap_or(0))
+                        .collect()
+                ),
                 View::Pending | View::Damaged(_) => None,
             };
             prop_assert_eq!(found, run(&twin, from, bytes_max, entries_max));

@@ -1,4 +1,5 @@
-//! The log and the snapshots share a folder. A failed sync of it may forget the names of both, and reports that only once.
+//! The log and the snapshots share a folder. A failed sync of it may forget the names of both, and
+//! reports that only once.
 //!
 //! The storm shows the harm: an acknowledgement of what is not durable (`snapshots/shared-folder`).
 
@@ -9,7 +10,8 @@ use squall_raft::types::SessionId;
 
 use crate::member::{Member, command};
 
-/// A leader whose snapshot waits for this sync of the folder. Its log has renamed a new segment meanwhile.
+/// A leader whose snapshot waits for this sync of the folder. Its log has renamed a new segment
+/// meanwhile.
 fn between_rename_and_sync() -> (Member<Kv>, OpId) {
     let mut member = Member::new(1, 1, Kv::default());
     member.config.raft.log.segment_bytes = 4_096;
@@ -22,7 +24,8 @@ fn between_rename_and_sync() -> (Member<Kv>, OpId) {
         member.disk_works_once();
     }
     let (op, _) = member.disk.pop_front().expect("the sync");
-    let segments = |member: &Member<Kv>| member.files.keys().filter(|name| name.0.ends_with(".log")).count();
+    let segments =
+        |member: &Member<Kv>| member.files.keys().filter(|name| name.0.ends_with(".log")).count();
     let before = segments(&member);
     member.events();
     member.ask(2, command(SessionId(2), 1, &[0; 4_096]));
@@ -50,7 +53,8 @@ fn a_node_halts_if_the_sync_of_a_snapshot_fails() {
 #[test]
 fn identity_files_are_made_anew_after_the_sync_of_their_names_has_failed() {
     let mut member = Member::new(1, 3, Kv::default());
-    let creates = |member: &Member<Kv>| member.disk[0].1 == DiskOp::Create { file: "identity-a".into() };
+    let creates =
+        |member: &Member<Kv>| member.disk[0].1 == DiskOp::Create { file: "identity-a".into() };
     member.files.clear();
     for _ in 0..2 {
         member.begin_restart();

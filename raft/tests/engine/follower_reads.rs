@@ -29,7 +29,9 @@ fn ask(group: &mut Group, at: usize, id: u64) {
 
 fn answer(group: &mut Group, at: usize, id: u64) -> Option<Reply> {
     group.deliver();
-    let of = |event| if let Event::Replied(to, reply) = event { (to == id).then_some(reply) } else { None };
+    let of = |event| {
+        if let Event::Replied(to, reply) = event { (to == id).then_some(reply) } else { None }
+    };
     group.members[at].events().into_iter().find_map(of)
 }
 
@@ -46,7 +48,11 @@ fn a_follower_answers_with_everything_that_was_committed() {
     group.hears = ALL;
     for at in 0..3 {
         ask(&mut group, at, 9);
-        assert_eq!(text(answer(&mut group, at, 9)).as_deref(), Some(&b"-one--two-"[..]), "member {at}");
+        assert_eq!(
+            text(answer(&mut group, at, 9)).as_deref(),
+            Some(&b"-one--two-"[..]),
+            "member {at}"
+        );
     }
 }
 
@@ -56,14 +62,20 @@ fn a_read_that_comes_later_needs_another_question() {
     let mut group = cluster();
     ask(&mut group, 2, 8);
     ask(&mut group, 2, 9);
-    let questions = |group: &Group| group.members[2].sent.iter().filter(|sent| sent.body.kind() == "request-read-index").count();
+    let questions = |group: &Group| {
+        group.members[2].sent.iter().filter(|sent| sent.body.kind() == "request-read-index").count()
+    };
     assert_eq!(questions(&group), 1);
     group.hears = |body| !matches!(body, Body::ReadIndex { .. });
     assert_eq!(answer(&mut group, 2, 8), None);
     group.hears = ALL;
     (0..4).for_each(|_| group.tick());
     let events = group.members[2].events();
-    let answered = |id| events.iter().any(|event| matches!(event, Event::Replied(to, Reply::Answered { .. }) if *to == id));
+    let answered = |id| {
+        events
+            .iter()
+            .any(|event| matches!(event, Event::Replied(to, Reply::Answered { .. }) if *to == id))
+    };
     assert!(answered(8) && answered(9), "the question is repeated");
 }
 
@@ -108,5 +120,8 @@ fn a_follower_with_a_stalled_disk_sends_readers_to_the_leader() {
     follower.input(Input::Message { from: NodeId(1), message });
     follower.boot.now = follower.boot.now.plus_ns(follower.config.raft.timing.disk_stall_ns);
     ask(&mut group, 1, 9);
-    assert_eq!(answer(&mut group, 1, 9), Some(Reply::Refused(Refused::NotLeader { leader: Some(NodeId(1)) })));
+    assert_eq!(
+        answer(&mut group, 1, 9),
+        Some(Reply::Refused(Refused::NotLeader { leader: Some(NodeId(1)) }))
+    );
 }

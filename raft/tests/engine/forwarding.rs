@@ -21,8 +21,12 @@ fn a_follower_with_too_many_forwards_names_its_leader_and_reports_the_limit_once
     let follower = &mut group.members[1];
     follower.events();
     (1..=3).for_each(|sequence| follower.ask(sequence, command(SessionId(2), sequence, b"-one-")));
-    let refused = |id| Event::Replied(id, Reply::Refused(Refused::NotLeader { leader: Some(NodeId(1)) }));
+    let refused =
+        |id| Event::Replied(id, Reply::Refused(Refused::NotLeader { leader: Some(NodeId(1)) }));
     assert_eq!(follower.events(), [refused(2), refused(3)]);
-    let reports = follower.observed.iter().filter(|seen| **seen == Observation::LimitBound { limit: Limit::Forwards });
+    let reports = follower
+        .observed
+        .iter()
+        .filter(|seen| **seen == Observation::LimitBound { limit: Limit::Forwards });
     assert_eq!(reports.count(), 1);
 }

@@ -1,4 +1,5 @@
-//! A single node whose disk has little or no room: the room that it sets aside, and the snapshots that free more.
+//! A single node whose disk has little or no room: the room that it sets aside, and the snapshots
+//! that free more.
 //!
 //! Not here: other snapshots (`snapshots.rs`).
 
@@ -19,20 +20,27 @@ use crate::late_snapshots::{append, hear};
 use crate::member::{Event, Member};
 use crate::snapshots::{is, leader, put, snapshots, value, write};
 
-/// Others take the rest of the disk. The member may halt once, and is started again, as service managers do. Without the room that it
-/// has set aside, it could not continue.
+/// Others take the rest of the disk. The member may halt once, and is started again, as service
+/// managers do. Without the room that it has set aside, it could not continue.
 fn goes_on_with_a_full_disk(snapshots: Snapshots) {
     let mut member = Member::new(1, 1, Kv::default());
     member.config.raft.log.segment_bytes = 8 << 10;
     member.config.raft.snapshots = snapshots;
     member.restart();
     member.lead();
-    let Reply::Registered { session } = member.answers(Request::Register) else { panic!("it leads") };
+    let Reply::Registered { session } = member.answers(Request::Register) else {
+        panic!("it leads")
+    };
     member.answers(Request::Snapshot);
     let (mut starts, mut written) = (0, 0);
     while written < 600 && starts < 9 {
         let sequence = written + 1;
-        let command = Request::Command { session, sequence, first_outstanding: sequence, command: put("a value") };
+        let command = Request::Command {
+            session,
+            sequence,
+            first_outstanding: sequence,
+            command: put("a value"),
+        };
         member.ask(7, command);
         member.disk_works();
         if written == 200 && member.room == usize::MAX {
@@ -53,13 +61,21 @@ fn goes_on_with_a_full_disk(snapshots: Snapshots) {
 
 #[test]
 fn a_full_disk_needs_no_person() {
-    goes_on_with_a_full_disk(Snapshots { entries: 40, trailing_entries: 1_000, ..Snapshots::default() });
+    goes_on_with_a_full_disk(Snapshots {
+        entries: 40,
+        trailing_entries: 1_000,
+        ..Snapshots::default()
+    });
 }
 
 /// A start has applied nothing yet, so a snapshot at that moment frees no room.
 #[test]
 fn a_full_disk_needs_no_person_though_the_next_snapshot_is_far_away() {
-    goes_on_with_a_full_disk(Snapshots { entries: 10_000, trailing_entries: 0, ..Snapshots::default() });
+    goes_on_with_a_full_disk(Snapshots {
+        entries: 10_000,
+        trailing_entries: 0,
+        ..Snapshots::default()
+    });
 }
 
 /// A state that grows by a multiple of each command's length, unless the command is made of zeros.
@@ -93,7 +109,8 @@ impl StateMachine for Growing {
     }
 }
 
-/// The state grows during 100 commands. Then others take the rest of the disk, and 300 more commands follow.
+/// The state grows during 100 commands. Then others take the rest of the disk, and 300 more
+/// commands follow.
 #[test]
 fn a_full_disk_needs_no_person_though_the_state_has_grown() {
     for (factor, snapshot_at) in [(1, Some(10)), (1, Some(70)), (1, None), (4, Some(20))] {
@@ -107,9 +124,21 @@ fn a_full_disk_needs_no_person_though_the_state_has_grown() {
         let (mut starts, mut sequence) = (0, 1);
         while sequence <= 400 {
             let command = vec![u8::from(sequence <= 100); 1_000].into();
-            member.ask(7, Request::Command { session: SessionId(2), sequence, first_outstanding: sequence, command });
+            member.ask(
+                7,
+                Request::Command {
+                    session: SessionId(2),
+                    sequence,
+                    first_outstanding: sequence,
+                    command,
+                },
+            );
             member.disk_works();
-            if member.events().iter().any(|event| matches!(event, Event::Replied(7, Reply::Applied { .. }))) {
+            if member
+                .events()
+                .iter()
+                .any(|event| matches!(event, Event::Replied(7, Reply::Applied { .. })))
+            {
                 if snapshot_at == Some(sequence) {
                     member.answers(Request::Snapshot);
                 }
@@ -120,7 +149,10 @@ fn a_full_disk_needs_no_person_though_the_state_has_grown() {
                 continue;
             }
             starts += 1;
-            assert!(member.halted.take().is_some() && starts <= 1, "factor {factor}, snapshot at {snapshot_at:?}");
+            assert!(
+                member.halted.take().is_some() && starts <= 1,
+                "factor {factor}, snapshot at {snapshot_at:?}"
+            );
             member.restart();
             member.lead();
         }
@@ -128,7 +160,8 @@ fn a_full_disk_needs_no_person_though_the_state_has_grown() {
     }
 }
 
-/// The crash came between the new snapshot and the removal. The disk may have no room for a third one.
+/// The crash came between the new snapshot and the removal. The disk may have no room for a third
+/// one.
 #[test]
 fn a_start_removes_a_snapshot_that_a_newer_one_has_replaced() {
     let mut member = leader();
@@ -142,7 +175,8 @@ fn a_start_removes_a_snapshot_that_a_newer_one_has_replaced() {
     assert_eq!(snapshots(&member), [file_name(LogId::new(1, 4))]);
 }
 
-/// The disk has no room to set aside, so the member takes another snapshot at once, of the same state. That one fails.
+/// The disk has no room to set aside, so the member takes another snapshot at once, of the same
+/// state. That one fails.
 #[test]
 fn a_failed_snapshot_leaves_an_earlier_one_of_the_same_state() {
     let mut member = leader();
@@ -167,7 +201,11 @@ fn room_is_set_aside_again_after_a_failed_snapshot() {
         for failing in 0..3 {
             member.fails_at = Some((failing, DiskError::Io));
             assert_eq!(member.answers(Request::Snapshot), Reply::Refused(Refused::NoSnapshot));
-            assert_eq!((&snapshots(&member), reserved(&member).is_some()), (&before.0, has_snapshot), "operation {failing}");
+            assert_eq!(
+                (&snapshots(&member), reserved(&member).is_some()),
+                (&before.0, has_snapshot),
+                "operation {failing}"
+            );
             assert!(reserved(&member) >= before.1, "operation {failing}");
         }
         member.answers(Request::Snapshot);
@@ -182,11 +220,13 @@ fn follower() -> Member<Kv> {
     member
 }
 
-/// Sends an entry, and works until it is durable or the member halts. Snapshots advance only while the log waits.
+/// Sends an entry, and works until it is durable or the member halts. Snapshots advance only while
+/// the log waits.
 fn flood(member: &mut Member<Kv>, index: u64) {
     hear(member, append(index..=index));
     while member.node.core().is_some_and(|core| core.durable_log().index.0 < index) {
-        let of_log = member.disk.iter().position(|(op, _)| !member.node.is_of_snapshot(*op)).unwrap_or(0);
+        let of_log =
+            member.disk.iter().position(|(op, _)| !member.node.is_of_snapshot(*op)).unwrap_or(0);
         member.disk.make_contiguous()[..=of_log].rotate_right(1);
         member.disk_works_once();
     }
@@ -233,14 +273,16 @@ fn snapshots_for_room_end_when_the_disk_has_room_again() {
     (6..200).for_each(|index| flood(&mut member, index));
     member.disk_works();
     assert!(!member.node.may_lack_room());
-    let taken = member.observed.iter().filter(|seen| matches!(seen, Observation::SnapshotTaken { .. }));
+    let taken =
+        member.observed.iter().filter(|seen| matches!(seen, Observation::SnapshotTaken { .. }));
     assert_eq!(taken.count(), 3, "on order, at the refusal, and for one segment");
 }
 
 #[test]
 fn half_a_snapshot_of_an_earlier_leader_stops_no_snapshot_for_room() {
     let mut member = after_a_shortage();
-    let part = SnapshotPart { last: LogId::new(1, 999), file_bytes: 9, offset: 0, bytes: vec![0].into() };
+    let part =
+        SnapshotPart { last: LogId::new(1, 999), file_bytes: 9, offset: 0, bytes: vec![0].into() };
     hear(&mut member, Body::Snapshot { part: Box::new(part) });
     member.disk_works();
     (6..200).for_each(|index| flood(&mut member, index));

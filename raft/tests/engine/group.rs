@@ -23,7 +23,12 @@ impl Group {
     /// A cluster with so many voters.
     pub fn new(voters: u64) -> Self {
         let members = (1..=voters).map(|id| Member::new(id, voters, Told::default())).collect();
-        Self { members, is_down: vec![false; usize::try_from(voters).expect("a few")], hears: ALL, loses: |_| false }
+        Self {
+            members,
+            is_down: vec![false; usize::try_from(voters).expect("a few")],
+            hears: ALL,
+            loses: |_| false,
+        }
     }
 
     /// Starts another node, which is no member yet. It knows `voters` voters.
@@ -38,7 +43,11 @@ impl Group {
 
     pub fn deliver(&mut self) {
         for _ in 0..1_000 {
-            self.members.iter_mut().zip(&self.is_down).filter(|(_, down)| !**down).for_each(|(member, _)| member.disk_works());
+            self.members
+                .iter_mut()
+                .zip(&self.is_down)
+                .filter(|(_, down)| !**down)
+                .for_each(|(member, _)| member.disk_works());
             if !self.pass_on() {
                 return;
             }
@@ -48,11 +57,12 @@ impl Group {
 
     /// Delivers the messages that wait; false if there are none.
     fn pass_on(&mut self) -> bool {
-        let sent: Vec<Message> = self.members.iter_mut().flat_map(|member| member.sent.drain(..)).collect();
+        let sent: Vec<Message> =
+            self.members.iter_mut().flat_map(|member| member.sent.drain(..)).collect();
         let has_sent = !sent.is_empty();
         for message in sent {
-            let [from, to] =
-                [message.envelope.from, message.envelope.to].map(|peer| usize::try_from(peer.node.0).expect("a few") - 1);
+            let [from, to] = [message.envelope.from, message.envelope.to]
+                .map(|peer| usize::try_from(peer.node.0).expect("a few") - 1);
             let is_up = |at: usize| self.is_down.get(at) == Some(&false);
             if is_up(from) && is_up(to) && (self.hears)(&message.body) && !(self.loses)(&message) {
                 let from = message.envelope.from.node;
@@ -80,7 +90,8 @@ impl Group {
         for _ in 0..ticks {
             let leads = |at: &usize| {
                 let core = self.members[*at].node.core().expect("it runs");
-                matches!(core.role(), Role::Leader(_)) && core.log().term_at(core.commit_index()) == Some(core.hard_state().term)
+                matches!(core.role(), Role::Leader(_))
+                    && core.log().term_at(core.commit_index()) == Some(core.hard_state().term)
             };
             if let Some(leader) = self.up().find(leads) {
                 return Some(leader);
@@ -111,7 +122,11 @@ impl Group {
     /// Delivers the greetings that wait, and their answers, but no other message.
     pub fn greet(&mut self) {
         let is_greeting = |message: &Message| matches!(message.body, Body::Greeting { .. });
-        let others: Vec<_> = self.members.iter_mut().map(|member| member.sent.drain(..).partition(is_greeting)).collect();
+        let others: Vec<_> = self
+            .members
+            .iter_mut()
+            .map(|member| member.sent.drain(..).partition(is_greeting))
+            .collect();
         let mut kept = Vec::new();
         for (member, (greetings, others)) in self.members.iter_mut().zip(others) {
             member.sent = greetings;
@@ -123,7 +138,10 @@ impl Group {
 
     pub fn lost(&self, at: usize) -> Vec<u64> {
         let log = self.members[at].node.core().expect("it runs").log();
-        log.iter().filter(|(_, payload)| matches!(payload, View::Damaged(_))).map(|(id, _)| id.index.0).collect()
+        log.iter()
+            .filter(|(_, payload)| matches!(payload, View::Damaged(_)))
+            .map(|(id, _)| id.index.0)
+            .collect()
     }
 
     pub fn told(&self, at: usize) -> &[u8] {

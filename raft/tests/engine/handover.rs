@@ -44,7 +44,10 @@ fn exchange(group: &mut Group, from: usize, to: usize) {
 fn takes(group: &mut Group, sequence: u64) -> bool {
     group.members[0].ask(2, command(SessionId(2), sequence, b"-"));
     group.deliver();
-    group.members[0].events().iter().any(|event| matches!(event, Event::Replied(2, Reply::Applied { .. })))
+    group.members[0]
+        .events()
+        .iter()
+        .any(|event| matches!(event, Event::Replied(2, Reply::Applied { .. })))
 }
 
 /// Five members, of which this one applies commands only in [`apply`]. It is behind by one.
@@ -124,7 +127,11 @@ fn an_old_order_is_worth_nothing() {
     group.members[0].ask(9, hand_over(3));
     exchange(&mut group, 0, 2);
     exchange(&mut group, 2, 0);
-    let order = group.members[0].sent.iter().find(|message| matches!(message.body, Body::TakeOver {})).cloned();
+    let order = group.members[0]
+        .sent
+        .iter()
+        .find(|message| matches!(message.body, Body::TakeOver {}))
+        .cloned();
     let message = order.expect("node 3 has the whole log");
     group.hears = |body| !matches!(body, Body::TakeOver {});
     while group.members[0].boot.now.0 < 2 * SECOND {
@@ -139,7 +146,9 @@ fn an_old_order_is_worth_nothing() {
 #[test]
 fn only_another_voter_that_answers_can_take_over() {
     let mut group = five();
-    for (to, why) in [(1, HandoverError::NoVoter(NodeId(1))), (9, HandoverError::NoVoter(NodeId(9)))] {
+    for (to, why) in
+        [(1, HandoverError::NoVoter(NodeId(1))), (9, HandoverError::NoVoter(NodeId(9)))]
+    {
         group.members[0].ask(9, hand_over(to));
         assert_eq!(group.members[0].events(), [Event::Replied(9, Reply::NotHandedOver(why))]);
     }
@@ -149,7 +158,10 @@ fn only_another_voter_that_answers_can_take_over() {
     }
     group.members[0].events();
     group.members[0].ask(9, hand_over(4));
-    assert_eq!(group.members[0].events(), [Event::Replied(9, Reply::NotHandedOver(HandoverError::Silent))]);
+    assert_eq!(
+        group.members[0].events(),
+        [Event::Replied(9, Reply::NotHandedOver(HandoverError::Silent))]
+    );
     group.members[0].ask(9, Request::HandOver { to: None, within_ns: SECOND });
     group.deliver();
     assert!(!leads(&group, 0) && group.leader(1).is_some());
@@ -171,7 +183,12 @@ fn a_dead_successor_delays_no_command() {
     group.members[0].ask(9, PATIENT);
     assert!(takes(&mut group, 1));
     pass_ms(&mut group, 400);
-    assert!(group.members[0].events().iter().any(|event| matches!(event, Event::Replied(9, Reply::NotHandedOver(_)))));
+    assert!(
+        group.members[0]
+            .events()
+            .iter()
+            .any(|event| matches!(event, Event::Replied(9, Reply::NotHandedOver(_))))
+    );
 }
 
 #[test]
@@ -183,7 +200,10 @@ fn commands_wait_for_one_election_timeout_if_the_successor_ignores_the_order() {
     group.members[0].ask(3, Request::Register);
     assert_eq!(group.members[0].events(), [Event::Replied(3, Reply::Refused(Refused::Busy))]);
     pass_ms(&mut group, 300);
-    assert_eq!(group.members[0].events(), [Event::Replied(9, Reply::NotHandedOver(HandoverError::TooLate(NodeId(3))))]);
+    assert_eq!(
+        group.members[0].events(),
+        [Event::Replied(9, Reply::NotHandedOver(HandoverError::TooLate(NodeId(3))))]
+    );
     assert!(takes(&mut group, 1));
 }
 
@@ -196,7 +216,10 @@ fn the_leader_gives_up_on_a_successor_that_stores_nothing() {
     group.members[0].ask(9, PATIENT);
     assert!(takes(&mut group, 2));
     pass_ms(&mut group, 400);
-    assert_eq!(group.members[0].events(), [Event::Replied(9, Reply::NotHandedOver(HandoverError::TooLate(NodeId(3))))]);
+    assert_eq!(
+        group.members[0].events(),
+        [Event::Replied(9, Reply::NotHandedOver(HandoverError::TooLate(NodeId(3))))]
+    );
 }
 
 #[test]
@@ -213,7 +236,10 @@ fn the_successor_applies_its_log_first_while_clients_write() {
 
 #[test]
 fn a_slow_applier_is_not_chosen() {
-    for order in [Request::HandOver { to: None, within_ns: SECOND }, Request::Change(Change::default().without(NodeId(1)))] {
+    for order in [
+        Request::HandOver { to: None, within_ns: SECOND },
+        Request::Change(Change::default().without(NodeId(1))),
+    ] {
         for slow in 1..5 {
             let mut group = with_slow_applier(slow);
             group.members[0].ask(9, order.clone());
@@ -228,10 +254,16 @@ fn a_handover_that_waits_for_long_gives_way() {
     let mut group = with_slow_applier(2);
     group.members[0].ask(8, PATIENT);
     group.members[0].ask(9, hand_over(2));
-    assert_eq!(group.members[0].events(), [Event::Replied(9, Reply::NotHandedOver(HandoverError::UnderWay))]);
+    assert_eq!(
+        group.members[0].events(),
+        [Event::Replied(9, Reply::NotHandedOver(HandoverError::UnderWay))]
+    );
     pass_ms(&mut group, 400);
     group.members[0].ask(9, hand_over(2));
     group.deliver();
     let late = Reply::NotHandedOver(HandoverError::TooLate(NodeId(3)));
-    assert_eq!(group.members[0].events(), [Event::Replied(8, late), Event::Replied(9, Reply::HandedOver { to: NodeId(2) })]);
+    assert_eq!(
+        group.members[0].events(),
+        [Event::Replied(8, late), Event::Replied(9, Reply::HandedOver { to: NodeId(2) })]
+    );
 }

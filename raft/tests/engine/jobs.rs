@@ -17,7 +17,10 @@ const SESSION: SessionId = SessionId(2);
 /// Does the next job, as a driver would. Returns what clients and observers see.
 fn work<S: StateMachine>(member: &mut Member<S>, continues: bool) -> Vec<Event> {
     let mut job = member.node.take_job().expect("a job");
-    assert!(member.node.applier().is_none() && member.node.take_job().is_none(), "there is one state machine");
+    assert!(
+        member.node.applier().is_none() && member.node.take_job().is_none(),
+        "there is one state machine"
+    );
     job.run(|| continues);
     let mut effects = Effects::default();
     member.node.finish(member.boot.now, job, &mut effects);
@@ -35,7 +38,10 @@ fn leader() -> Member<Told> {
     assert_eq!(one.node.commands_waiting(), None);
     one.ask(1, Request::Register);
     one.disk_works();
-    assert_eq!(work(&mut one, true), [Applied(2), Replied(1, Reply::Registered { session: SESSION })]);
+    assert_eq!(
+        work(&mut one, true),
+        [Applied(2), Replied(1, Reply::Registered { session: SESSION })]
+    );
     one
 }
 
@@ -55,10 +61,16 @@ fn commands_are_committed_while_others_are_applied() {
     let mut effects = Effects::default();
     one.node.finish(one.boot.now, job, &mut effects);
     one.carry_out_all(effects);
-    let output = |index, output| Reply::Applied { index: LogIndex(index), output: Bytes::from_static(output) };
+    let output = |index, output| Reply::Applied {
+        index: LogIndex(index),
+        output: Bytes::from_static(output),
+    };
     assert_eq!(one.events(), [Applied(3), Replied(2, output(3, b"a"))]);
     let answered = Reply::Answered { applied: LogIndex(4), output: Bytes::from_static(b"ab") };
-    assert_eq!(work(&mut one, true), [Applied(4), Replied(3, output(4, b"b")), Replied(4, answered)]);
+    assert_eq!(
+        work(&mut one, true),
+        [Applied(4), Replied(3, output(4, b"b")), Replied(4, answered)]
+    );
 }
 
 #[test]
@@ -73,7 +85,10 @@ fn a_job_that_ends_early_leaves_the_other_commands() {
         assert_eq!(one.node.commands_waiting(), Some(waiting.clone()));
         assert_eq!(work(&mut one, false)[0], Applied(waiting.start));
     }
-    assert_eq!(one.node.applier().map(|applier| applier.machine().0.clone()), Some(b"abc".to_vec()));
+    assert_eq!(
+        one.node.applier().map(|applier| applier.machine().0.clone()),
+        Some(b"abc".to_vec())
+    );
 }
 
 #[test]
@@ -94,13 +109,18 @@ fn clients_hear_that_too_much_is_not_applied() {
         one.events()
     };
     assert_eq!(answers(&mut one, 1), []);
-    let busy = (2..9).find(|sequence| !answers(&mut one, *sequence).is_empty()).expect("the limit binds");
+    let busy =
+        (2..9).find(|sequence| !answers(&mut one, *sequence).is_empty()).expect("the limit binds");
     assert_eq!(answers(&mut one, busy), [Replied(busy, Reply::Refused(Refused::Busy))]);
-    assert_eq!(work(&mut one, true).len(), 2 * (usize::try_from(busy).expect("a small number") - 1));
+    assert_eq!(
+        work(&mut one, true).len(),
+        2 * (usize::try_from(busy).expect("a small number") - 1)
+    );
     assert_eq!(answers(&mut one, busy), [], "there is room again");
 }
 
-/// Quick commands are applied at once. After a restart there may be millions of them, and those come in jobs.
+/// Quick commands are applied at once. After a restart there may be millions of them, and those
+/// come in jobs.
 #[test]
 fn a_long_log_is_applied_in_steps_even_if_each_command_is_quick() {
     let mut one = Member::new(1, 1, Kv::default());
@@ -115,7 +135,11 @@ fn a_long_log_is_applied_in_steps_even_if_each_command_is_quick() {
     one.lead();
     assert_eq!(one.node.commands_waiting(), Some(1..5), "of 11");
     assert_eq!(work(&mut one, true), (1..5).map(Applied).collect::<Vec<_>>());
-    assert_eq!(work(&mut one, true), (5..12).map(Applied).collect::<Vec<_>>(), "the last ones need no job");
+    assert_eq!(
+        work(&mut one, true),
+        (5..12).map(Applied).collect::<Vec<_>>(),
+        "the last ones need no job"
+    );
     assert_eq!(one.node.commands_waiting(), None);
     assert!(matches!(one.answers(Request::Register), Reply::Registered { .. }));
 }

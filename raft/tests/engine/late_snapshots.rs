@@ -1,4 +1,5 @@
-//! A leader's snapshot that is whole at an odd moment: during a campaign, or after a newer one that was lost.
+//! A leader's snapshot that is whole at an odd moment: during a campaign, or after a newer one that
+//! was lost.
 //!
 //! Not here: ordinary transfers (`snapshots.rs`).
 
@@ -34,13 +35,23 @@ fn id(index: u64) -> LogId {
 pub fn append(indexes: RangeInclusive<u64>) -> Body {
     let payload = |index| match index {
         2 => Payload::Command(
-            Command::Session { session: SessionId(1), sequence: 1, first_outstanding: 1, command: COMMAND }.encode(),
+            Command::Session {
+                session: SessionId(1),
+                sequence: 1,
+                first_outstanding: 1,
+                command: COMMAND,
+            }
+            .encode(),
         ),
         4 => Payload::Configuration(later_members().into()),
         _ => Payload::Noop,
     };
     let (prev, commit) = (id(indexes.start() - 1), LogIndex(*indexes.end()));
-    Body::Append { prev, entries: indexes.map(|index| Entry { id: id(index), payload: payload(index) }).collect(), commit }
+    Body::Append {
+        prev,
+        entries: indexes.map(|index| Entry { id: id(index), payload: payload(index) }).collect(),
+        commit,
+    }
 }
 
 /// The leader's snapshot in one part.
@@ -49,13 +60,21 @@ fn snapshot(index: u64) -> Body {
     hear(&mut other, append(1..=index));
     other.answers(Request::Snapshot);
     let bytes = Bytes::from(other.files[&file_name(id(index))].clone());
-    Body::Snapshot { part: Box::new(SnapshotPart { last: id(index), file_bytes: bytes.len() as u64, offset: 0, bytes }) }
+    Body::Snapshot {
+        part: Box::new(SnapshotPart {
+            last: id(index),
+            file_bytes: bytes.len() as u64,
+            offset: 0,
+            bytes,
+        }),
+    }
 }
 
 /// Delivers a message of the leader. The disk does nothing yet.
 pub fn hear(member: &mut Member<Kv>, body: Body) {
     let [from, to] = [2, 1].map(|node| Peer { node: NodeId(node), ..Peer::default() });
-    let envelope = Envelope { cluster: ClusterId(1), from, to, term: Term(1), ..Envelope::default() };
+    let envelope =
+        Envelope { cluster: ClusterId(1), from, to, term: Term(1), ..Envelope::default() };
     member.input(Input::Message { from: from.node, message: Message { envelope, body } });
 }
 
@@ -80,7 +99,8 @@ fn campaign_before_it_is_whole(member: &mut Member<Kv>, snapshot: Body) {
     panic!("found no campaign, expected one");
 }
 
-/// Its own snapshots would name the former members otherwise, and a start from one would act by those.
+/// Its own snapshots would name the former members otherwise, and a start from one would act by
+/// those.
 #[test]
 fn a_node_that_has_lost_its_state_still_knows_the_changes_behind_an_older_snapshot() {
     let mut member = Member::new(1, 3, Kv::default());
@@ -94,7 +114,8 @@ fn a_node_that_has_lost_its_state_still_knows_the_changes_behind_an_older_snapsh
 
     follow(&mut member, snapshot(3));
     assert_eq!(member.node.applied(), LogIndex(5));
-    let is_later = [3, 4, 5].map(|index| *core(&member).members_at(LogIndex(index)) == later_members());
+    let is_later =
+        [3, 4, 5].map(|index| *core(&member).members_at(LogIndex(index)) == later_members());
     assert_eq!(is_later, [false, true, true]);
 }
 
@@ -111,7 +132,10 @@ fn a_node_that_has_lost_its_state_takes_the_hash_of_an_older_snapshot() {
     member.rot(COMMAND);
     member.restart();
     follow(&mut member, snapshot(1));
-    assert_eq!((member.node.applied(), core(&member).log().hash_at(LogIndex(1))), (LogIndex(1), expected));
+    assert_eq!(
+        (member.node.applied(), core(&member).log().hash_at(LogIndex(1))),
+        (LogIndex(1), expected)
+    );
 }
 
 #[test]

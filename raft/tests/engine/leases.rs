@@ -46,13 +46,22 @@ fn a_voter_stays_bound_when_it_learns_of_a_higher_term() {
     let mut group = cluster(3);
     group.tick();
     let peer = |node| Peer { node: NodeId(node), ..Peer::default() };
-    let envelope =
-        Envelope { cluster: ClusterId(1), from: peer(3), to: peer(2), term: Term(9), boot: BootNumber(1), ..Envelope::default() };
+    let envelope = Envelope {
+        cluster: ClusterId(1),
+        from: peer(3),
+        to: peer(2),
+        term: Term(9),
+        boot: BootNumber(1),
+        ..Envelope::default()
+    };
     let mut tell = |body| {
         let message = Message { envelope, body };
         group.members[1].input(Input::Message { from: NodeId(3), message });
         group.members[1].disk_works();
-        group.members[1].sent.drain(..).any(|answer| matches!(answer.body, Body::Vote { granted: true }))
+        group.members[1]
+            .sent
+            .drain(..)
+            .any(|answer| matches!(answer.body, Body::Vote { granted: true }))
     };
     assert!(!tell(Body::HeartbeatAck { tail: LogIndex(0), matched: LogIndex(0) }));
     let last = LogId::new(8, 99);
@@ -62,7 +71,12 @@ fn a_voter_stays_bound_when_it_learns_of_a_higher_term() {
     let message = Message { envelope, body: Body::RequestVote { last } };
     group.members[1].input(Input::Message { from: NodeId(3), message });
     group.members[1].disk_works();
-    assert!(group.members[1].sent.iter().any(|answer| matches!(answer.body, Body::Vote { granted: true })));
+    assert!(
+        group.members[1]
+            .sent
+            .iter()
+            .any(|answer| matches!(answer.body, Body::Vote { granted: true }))
+    );
 }
 
 /// The order is still in flight to node 3, which hears nothing else.
@@ -81,7 +95,10 @@ fn a_leader_that_wanted_to_hand_over_has_no_lease_any_more() {
     while group.members[0].boot.now.0 < 4 * SECOND {
         group.tick();
     }
-    assert!(!reads_at_once(&mut group), "a restart lets node 3 forget that it has heard later rounds");
+    assert!(
+        !reads_at_once(&mut group),
+        "a restart lets node 3 forget that it has heard later rounds"
+    );
 }
 
 /// Such a member does not know that a leader may rely on it.
@@ -100,5 +117,8 @@ fn any_member_answers_local_reads() {
     group.members[2].events();
     group.members[2].ask(9, Request::LocalQuery { query: Bytes::new() });
     let applied = group.members[2].node.applier().expect("it runs").applied();
-    assert_eq!(group.members[2].events(), [Event::Replied(9, Reply::Answered { applied, output: Bytes::new() })]);
+    assert_eq!(
+        group.members[2].events(),
+        [Event::Replied(9, Reply::Answered { applied, output: Bytes::new() })]
+    );
 }

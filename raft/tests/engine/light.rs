@@ -1,4 +1,5 @@
-//! Snapshots whose cost does not grow with the state: light ones of a database, and a schedule in proportion.
+//! Snapshots whose cost does not grow with the state: light ones of a database, and a schedule in
+//! proportion.
 //!
 //! Not here: followers that need a file, and crashes (`sim/tests/library/light_snapshots.rs`).
 
@@ -35,8 +36,14 @@ fn database(one: &Member<Kv>) -> Kv {
 }
 
 fn write_long(one: &mut Member<Kv>, sequence: u64, bytes: usize) {
-    let command = Operation::Put { key: Bytes::from_static(b"long"), value: vec![7; bytes].into() }.encode();
-    one.answers(Request::Command { session: SessionId(2), sequence, first_outstanding: sequence, command });
+    let command =
+        Operation::Put { key: Bytes::from_static(b"long"), value: vec![7; bytes].into() }.encode();
+    one.answers(Request::Command {
+        session: SessionId(2),
+        sequence,
+        first_outstanding: sequence,
+        command,
+    });
 }
 
 #[test]
@@ -57,7 +64,11 @@ fn an_operator_gets_a_file_and_it_goes_when_it_is_stale() {
     let mut one = member(light(), |_| ());
     write_long(&mut one, 1, 1_000);
     write(&mut one, 2, "one");
-    assert_eq!(one.answers(Request::Snapshot), Reply::SnapshotTaken { index: LogIndex(4) }, "the light one does not count");
+    assert_eq!(
+        one.answers(Request::Snapshot),
+        Reply::SnapshotTaken { index: LogIndex(4) },
+        "the light one does not count"
+    );
     (3..=10).for_each(|sequence| write(&mut one, sequence, "two"));
     assert_eq!((head(&one), snapshots(&one).len()), (12, 1), "a backup may still read it");
     assert_eq!(one.node.status(one.boot.now).snapshot.index, LogIndex(4));
@@ -88,7 +99,8 @@ fn a_state_that_was_not_persisted_gets_a_file() {
 #[test]
 fn the_trailing_entries_have_the_bytes_of_four_periods_at_most() {
     let mut one = member(light(), |one| {
-        (one.config.raft.snapshots.bytes, one.config.raft.snapshots.trailing_entries) = (1_000, 100);
+        (one.config.raft.snapshots.bytes, one.config.raft.snapshots.trailing_entries) =
+            (1_000, 100);
     });
     (1..=20).for_each(|sequence| write_long(&mut one, sequence, 1_100));
     assert_eq!(head(&one), 22 - 3);

@@ -24,14 +24,25 @@ fn leader(expiry_ns: u64) -> Member<Told> {
     member
 }
 
-/// Advances the clock and fires the timer. Returns the time that a new entry names, if there is one.
+/// Advances the clock and fires the timer. Returns the time that a new entry names, if there is
+/// one.
 fn pass(member: &mut Member<Told>, ns: u64) -> Option<u64> {
     let before = member.node.core().expect("it runs").log().last();
     member.boot.now = member.boot.now.plus_ns(ns);
     member.input(Input::Timer);
-    let (_, payload) = member.node.core().expect("it runs").log().iter().find(|(id, _)| id.index > before.index)?;
-    let View::Ready(Payload::Command(bytes)) = payload else { panic!("found {payload:?}, expected a command") };
-    let Some(Command::Time { passed_ns, expiry_ns }) = Command::decode(bytes) else { panic!("found {bytes:?}, expected a time") };
+    let (_, payload) = member
+        .node
+        .core()
+        .expect("it runs")
+        .log()
+        .iter()
+        .find(|(id, _)| id.index > before.index)?;
+    let View::Ready(Payload::Command(bytes)) = payload else {
+        panic!("found {payload:?}, expected a command")
+    };
+    let Some(Command::Time { passed_ns, expiry_ns }) = Command::decode(bytes) else {
+        panic!("found {bytes:?}, expected a time")
+    };
     assert_eq!(expiry_ns, member.config.raft.session_expiry_ns);
     Some(passed_ns)
 }

@@ -1,4 +1,5 @@
-//! A leader whose follower has lost entries that it had acknowledged, as a drive without power-loss protection may.
+//! A leader whose follower has lost entries that it had acknowledged, as a drive without power-loss
+//! protection may.
 //!
 //! Not here: entries whose payloads are damaged (`mending.rs`).
 
@@ -14,7 +15,8 @@ use crate::member::command;
 
 const FOLLOWER: NodeId = NodeId(3);
 
-const LOSS: Observation = Observation::FollowerLostEntries { follower: FOLLOWER, acknowledged: LogIndex(3) };
+const LOSS: Observation =
+    Observation::FollowerLostEntries { follower: FOLLOWER, acknowledged: LogIndex(3) };
 
 fn write(group: &mut Group, sequence: u64, bytes: &'static [u8]) {
     group.members[0].ask(sequence, command(SessionId(2), sequence, bytes));
@@ -29,12 +31,14 @@ fn with_a_session() -> Group {
     group
 }
 
-/// The third member restarts without the entry at index 3. Also returns its acknowledgement of that entry.
+/// The third member restarts without the entry at index 3. Also returns its acknowledgement of that
+/// entry.
 fn with_a_loss() -> (Group, Message) {
     let mut group = with_a_session();
     let files = group.members[2].files.clone();
     group.members[0].ask(1, command(SessionId(2), 1, b"-one-"));
-    let append = group.members[0].sent.back().expect("the last append is for the last member").clone();
+    let append =
+        group.members[0].sent.back().expect("the last append is for the last member").clone();
     group.members[2].input(Input::Message { from: NodeId(1), message: append });
     group.members[2].disk_works();
     let acknowledgement = group.members[2].sent.back().expect("it answers").clone();
@@ -49,7 +53,12 @@ fn heartbeats(group: &mut Group) {
 }
 
 fn losses(group: &Group) -> Vec<Observation> {
-    group.members[0].observed.iter().copied().filter(|seen| matches!(seen, Observation::FollowerLostEntries { .. })).collect()
+    group.members[0]
+        .observed
+        .iter()
+        .copied()
+        .filter(|seen| matches!(seen, Observation::FollowerLostEntries { .. }))
+        .collect()
 }
 
 #[test]
@@ -67,7 +76,10 @@ fn the_follower_catches_up_when_the_quorum_needs_it() {
     group.is_down[1] = true;
     write(&mut group, 2, b"-two-");
     heartbeats(&mut group);
-    assert_eq!((group.told(0), group.told(2), losses(&group)), (&b"-one--two-"[..], &b"-one--two-"[..], vec![LOSS]));
+    assert_eq!(
+        (group.told(0), group.told(2), losses(&group)),
+        (&b"-one--two-"[..], &b"-one--two-"[..], vec![LOSS])
+    );
 }
 
 #[test]
@@ -82,11 +94,14 @@ fn the_follower_gets_a_snapshot_if_the_lost_entries_are_purged() {
 #[test]
 fn a_late_acknowledgement_of_the_lost_entries_counts_for_nothing() {
     let (mut group, message) = with_a_loss();
-    group.loses = |message| matches!(&message.body, Body::Append { entries, .. } if !entries.is_empty());
+    group.loses =
+        |message| matches!(&message.body, Body::Append { entries, .. } if !entries.is_empty());
     group.wake(0);
     assert_eq!(losses(&group), [LOSS]);
     group.members[0].input(Input::Message { from: FOLLOWER, message });
-    let Role::Leader(leader) = group.members[0].node.core().expect("it runs").role() else { panic!("it leads") };
+    let Role::Leader(leader) = group.members[0].node.core().expect("it runs").role() else {
+        panic!("it leads")
+    };
     assert!(leader.progress(FOLLOWER).expect("a member").matched < LogIndex(3));
 }
 
@@ -96,7 +111,8 @@ fn a_short_report_alone_is_no_loss() {
     let mut group = with_a_session();
     write(&mut group, 1, b"-one-");
     group.members[0].tick();
-    let heartbeat = group.members[0].sent.pop_back().expect("the last heartbeat is for the last member");
+    let heartbeat =
+        group.members[0].sent.pop_back().expect("the last heartbeat is for the last member");
     let mut envelope = heartbeat.envelope;
     (envelope.from, envelope.to) = (envelope.to, envelope.from);
     let body = Body::HeartbeatAck { tail: LogIndex(1), matched: LogIndex(1) };

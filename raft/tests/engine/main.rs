@@ -1,5 +1,5 @@
-//! The engine from outside: its core, its store and its wire format, without sockets or real files. All tests share one binary,
-//! because each binary compiles the engine again.
+//! The engine from outside: its core, its store and its wire format, without sockets or real files.
+//! All tests share one binary, because each binary compiles the engine again.
 //!
 //! Not here: the driver (`driver/`), real files and killed processes (`files/`).
 

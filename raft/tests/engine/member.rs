@@ -10,7 +10,9 @@ use squall_raft::message::Message;
 use squall_raft::node::request::{Reply, Request};
 use squall_raft::node::{Node, NodeConfig};
 use squall_raft::observation::Observation;
-use squall_raft::process::{Boot, DiskError, DiskOp, Effect, Effects, Input, OpId, Process as _, RequestId};
+use squall_raft::process::{
+    Boot, DiskError, DiskOp, Effect, Effects, Input, OpId, Process as _, RequestId,
+};
 use squall_raft::types::{BootNumber, ClusterId, LocalTime, NodeId, SessionId};
 
 use crate::disk::{Files, carry_out};
@@ -164,7 +166,10 @@ impl<S: StateMachine> Member<S> {
         };
         let result = self.failure(&what).map_or_else(|| carry_out(&mut self.files, &what), Err);
         // A node removes the draft of a failed snapshot, even if it could not create it.
-        assert!(result != Err(DiskError::NotFound) || matches!(what, DiskOp::Remove { .. }), "found no file for {what:?}");
+        assert!(
+            result != Err(DiskError::NotFound) || matches!(what, DiskOp::Remove { .. }),
+            "found no file for {what:?}"
+        );
         self.input(Input::DiskDone { op, result });
         true
     }
@@ -191,7 +196,9 @@ impl<S: StateMachine> Member<S> {
             DiskOp::Allocate { file, len } => Some((file, *len)),
             _ => None,
         };
-        let grows = |(file, len)| usize::try_from(len).expect("a small file").saturating_sub(self.files[file].len());
+        let grows = |(file, len)| {
+            usize::try_from(len).expect("a small file").saturating_sub(self.files[file].len())
+        };
         if needed.map(grows).is_some_and(|more| more > 0 && self.used() + more > self.room) {
             return Some(DiskError::NoSpace);
         }
@@ -244,7 +251,11 @@ pub fn command(session: SessionId, sequence: u64, bytes: &'static [u8]) -> Reque
 
 pub fn config<S>(id: u64, voters: u64, machine: S) -> NodeConfig<S> {
     let voters = Configuration::of_voters((1..=voters).map(NodeId)).expect("voters");
-    let mut raft = Config { forward_proposals: true, initialize: true, ..Config::new(ClusterId(1), NodeId(id), voters) };
+    let mut raft = Config {
+        forward_proposals: true,
+        initialize: true,
+        ..Config::new(ClusterId(1), NodeId(id), voters)
+    };
     raft.limits.log_cache_bytes_max = u64::MAX;
     raft.snapshots.trailing_entries = 0;
     // The files are in memory, and some tests copy them at each step.

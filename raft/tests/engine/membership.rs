@@ -14,7 +14,13 @@ use crate::group::{ALL, Group};
 use crate::member::{Event, command};
 
 /// Hears everything but appends that name members.
-pub const NO_CHANGES: fn(&Body) -> bool = |body| !matches!(body, Body::Append { entries, .. } if entries.iter().any(|entry| matches!(entry.payload, Payload::Configuration(_))));
+pub const NO_CHANGES: fn(&Body) -> bool = |body| {
+    !matches!(
+        body,
+        Body::Append { entries, .. }
+            if entries.iter().any(|entry| matches!(entry.payload, Payload::Configuration(_)))
+    )
+};
 
 /// Lets at least so many milliseconds pass.
 pub fn pass_ms(group: &mut Group, ms: u64) {
@@ -25,12 +31,15 @@ pub fn pass_ms(group: &mut Group, ms: u64) {
     }
 }
 
-/// Lets a member's disk hang in the write of what the first member has just sent. Returns the operations that do not end.
+/// Lets a member's disk hang in the write of what the first member has just sent. Returns the
+/// operations that do not end.
 pub fn hang(group: &mut Group, at: usize) -> Vec<(OpId, DiskOp)> {
     let me = group.members[at].config.raft.me.node;
-    let (its, others) = group.members[0].sent.drain(..).partition(|message| message.envelope.to.node == me);
+    let (its, others) =
+        group.members[0].sent.drain(..).partition(|message| message.envelope.to.node == me);
     group.members[0].sent = others;
-    its.into_iter().for_each(|message| group.members[at].input(Input::Message { from: node(1), message }));
+    its.into_iter()
+        .for_each(|message| group.members[at].input(Input::Message { from: node(1), message }));
     assert!(!group.members[at].disk.is_empty(), "found no write");
     group.members[at].disk.drain(..).collect()
 }
@@ -50,7 +59,10 @@ fn write(group: &mut Group, sequence: u64, bytes: &'static [u8]) {
     group.members[leader].ask(2, command(SessionId(2), sequence, bytes));
     group.deliver();
     let events = group.members[leader].events();
-    assert!(events.iter().any(|event| matches!(event, Event::Replied(2, Reply::Applied { .. }))), "{events:?}");
+    assert!(
+        events.iter().any(|event| matches!(event, Event::Replied(2, Reply::Applied { .. }))),
+        "{events:?}"
+    );
 }
 
 /// The answer to a change, after some time.
@@ -97,7 +109,10 @@ fn a_new_voter_gets_the_log_first() {
     pass(&mut group, 9);
     assert!((0..4).all(|at| voters(&group, at) == [1, 2, 3, 4]));
     assert_eq!(group.told(3), b"-one-");
-    let answered = group.members[0].events().iter().any(|event| matches!(event, Event::Replied(9, Reply::Changed { .. })));
+    let answered = group.members[0]
+        .events()
+        .iter()
+        .any(|event| matches!(event, Event::Replied(9, Reply::Changed { .. })));
     assert!(answered);
 }
 
@@ -107,7 +122,8 @@ fn new_voters_that_have_died_since_they_caught_up_get_no_vote() {
     let mut group = three();
     (0..3).for_each(|_| group.join(3));
     group.is_down[5] = true;
-    let replaced = (1..=3).fold(Change::default(), |change, id| change.without(node(id)).voter(node(id + 3)));
+    let replaced =
+        (1..=3).fold(Change::default(), |change, id| change.without(node(id)).voter(node(id + 3)));
     group.members[0].ask(9, Request::Change(replaced));
     pass(&mut group, 9);
     (group.is_down[3], group.is_down[4]) = (true, true);
@@ -127,12 +143,19 @@ fn a_distant_member_gets_its_vote_under_steady_writes() {
     group.members[0].ask(9, Request::Change(Change::default().voter(node(4))));
     let (mut there, mut back) = (Vec::new(), Vec::new());
     for sequence in 2..40 {
-        // The first append is dropped, because the two have not greeted each other. Heartbeats make up for it.
+        // The first append is dropped, because the two have not greeted each other. Heartbeats make
+        // up for it.
         if sequence % 5 == 0 {
             group.members[0].tick();
         }
         group.members[0].ask(2, command(SessionId(2), sequence, b"-"));
-        there.extend(group.members[0].sent.iter().filter(|message| message.envelope.to.node == node(4)).cloned());
+        there.extend(
+            group.members[0]
+                .sent
+                .iter()
+                .filter(|message| message.envelope.to.node == node(4))
+                .cloned(),
+        );
         group.deliver();
         for message in back.drain(..) {
             group.members[0].input(Input::Message { from: node(4), message });
@@ -150,7 +173,10 @@ fn a_distant_member_gets_its_vote_under_steady_writes() {
 fn a_removed_leader_answers_before_its_state_machine_has_come_to_the_change() {
     let mut group = three();
     group.members[0].node.apply_when_asked();
-    assert!(matches!(change(&mut group, Change::default().without(node(1))), Reply::Changed { .. }));
+    assert!(matches!(
+        change(&mut group, Change::default().without(node(1))),
+        Reply::Changed { .. }
+    ));
 }
 
 /// Two of three members are replaced at once. They learn of it and stay quiet.
@@ -158,25 +184,38 @@ fn a_removed_leader_answers_before_its_state_machine_has_come_to_the_change() {
 fn several_members_are_replaced_in_one_request() {
     let mut group = three();
     (0..2).for_each(|_| group.join(3));
-    let replaced = Change::default().voter(node(4)).voter(node(5)).without(node(2)).without(node(3));
+    let replaced =
+        Change::default().voter(node(4)).voter(node(5)).without(node(2)).without(node(3));
     assert!(matches!(change(&mut group, replaced), Reply::Changed { .. }));
     pass(&mut group, 9);
-    assert!((0..5).all(|at| voters(&group, at) == [1, 4, 5]), "all know, the removed ones included");
+    assert!(
+        (0..5).all(|at| voters(&group, at) == [1, 4, 5]),
+        "all know, the removed ones included"
+    );
     (group.is_down[1], group.is_down[2]) = (true, true);
     write(&mut group, 2, b"-two-");
     (group.is_down[1], group.is_down[2], group.is_down[0]) = (false, false, true);
-    let term = |group: &Group, at: usize| group.members[at].node.core().expect("it runs").hard_state().term;
+    let term = |group: &Group, at: usize| {
+        group.members[at].node.core().expect("it runs").hard_state().term
+    };
     let before = term(&group, 1);
     write(&mut group, 3, b"-three-");
     pass(&mut group, 30);
-    assert_eq!((term(&group, 1), term(&group, 2)), (before, before), "they neither campaign nor are asked");
+    assert_eq!(
+        (term(&group, 1), term(&group, 2)),
+        (before, before),
+        "they neither campaign nor are asked"
+    );
     assert_eq!(group.told(4), b"-one--two--three-");
 }
 
 #[test]
 fn a_leader_that_is_removed_finishes_the_change_and_steps_down() {
     let mut group = three();
-    assert!(matches!(change(&mut group, Change::default().without(node(1))), Reply::Changed { .. }));
+    assert!(matches!(
+        change(&mut group, Change::default().without(node(1))),
+        Reply::Changed { .. }
+    ));
     pass(&mut group, 30);
     assert!(matches!(group.members[0].node.core().expect("it runs").role(), Role::Follower(_)));
     let leader = group.leader(99).expect("a leader");
@@ -191,14 +230,21 @@ fn the_next_leader_finishes_what_it_finds() {
     let mut group = three();
     (0..2).for_each(|_| group.join(3));
     group.hears = |body| {
-        let is_last =
-            |entry: &Entry| matches!(&entry.payload, Payload::Configuration(now) if now.voters().len() == 4 && !now.is_joint());
+        let is_last = |entry: &Entry| {
+            matches!(
+                &entry.payload,
+                Payload::Configuration(now) if now.voters().len() == 4 && !now.is_joint()
+            )
+        };
         !matches!(body, Body::Append { entries, .. } if entries.iter().any(is_last))
     };
-    group.members[0].ask(9, Request::Change(Change::default().voter(node(4)).voter(node(5)).without(node(3))));
+    group.members[0]
+        .ask(9, Request::Change(Change::default().voter(node(4)).voter(node(5)).without(node(3))));
     group.deliver();
     pass(&mut group, 20);
-    let is_joint = |group: &Group, at: usize| group.members[at].node.core().expect("it runs").membership().is_joint();
+    let is_joint = |group: &Group, at: usize| {
+        group.members[at].node.core().expect("it runs").membership().is_joint()
+    };
     assert!(!is_joint(&group, 0) && is_joint(&group, 1) && is_joint(&group, 3));
     group.hears = ALL;
     group.is_down[0] = true;
@@ -223,7 +269,8 @@ fn a_change_that_is_lost_with_its_entry_counts_no_more() {
     assert_eq!(voters(&group, 0), [1, 2, 3]);
 }
 
-/// Only this member has the entry that removes it, so nobody else can win. It starts with old commits, when it was no member yet.
+/// Only this member has the entry that removes it, so nobody else can win. It starts with old
+/// commits, when it was no member yet.
 #[test]
 fn a_member_that_finds_its_own_removal_after_a_restart_still_campaigns() {
     let mut group = three();
@@ -251,11 +298,18 @@ fn a_member_that_finds_its_own_removal_after_a_restart_still_campaigns() {
 #[test]
 fn members_are_part_of_snapshots_and_survive_restarts() {
     let mut group = three();
-    assert!(matches!(change(&mut group, Change::default().learner(node(3))), Reply::Changed { .. }));
+    assert!(matches!(
+        change(&mut group, Change::default().learner(node(3))),
+        Reply::Changed { .. }
+    ));
     for at in 0..3 {
         group.restart(at);
         let members = group.members[at].node.core().expect("it runs").membership().clone();
-        assert_eq!((members.voters(), members.learners()), (&[node(1), node(2)][..], &[node(3)][..]), "{at}");
+        assert_eq!(
+            (members.voters(), members.learners()),
+            (&[node(1), node(2)][..], &[node(3)][..]),
+            "{at}"
+        );
     }
     group.is_down[1] = true;
     assert_eq!(group.leader(99), None, "a learner has no vote");
@@ -265,7 +319,10 @@ fn members_are_part_of_snapshots_and_survive_restarts() {
 #[test]
 fn a_member_that_has_lost_the_list_of_members_does_not_campaign() {
     let mut group = three();
-    assert!(matches!(change(&mut group, Change::default().learner(node(3))), Reply::Changed { .. }));
+    assert!(matches!(
+        change(&mut group, Change::default().learner(node(3))),
+        Reply::Changed { .. }
+    ));
     let mut written = Vec::new();
     encode_configuration(group.members[0].node.core().expect("it runs").membership(), &mut written);
     (group.is_down[1], group.is_down[2]) = (true, true);
@@ -279,7 +336,10 @@ fn a_member_that_has_lost_the_list_of_members_does_not_campaign() {
     (group.is_down[1], group.is_down[2]) = (false, false);
     let leader = group.leader(99).expect("a leader");
     pass(&mut group, 9);
-    assert_eq!((group.lost(0), voters(&group, 0), voters(&group, leader)), (vec![], vec![1, 2], vec![1, 2]));
+    assert_eq!(
+        (group.lost(0), voters(&group, 0), voters(&group, leader)),
+        (vec![], vec![1, 2], vec![1, 2])
+    );
 }
 
 #[test]
@@ -292,7 +352,10 @@ fn a_change_that_makes_no_sense_is_refused_with_the_reason() {
         (none().voter(node(2)), ChangeError::Nothing),
         (none().voter(node(4)).learner(node(4)), ChangeError::Twice(node(4))),
         (none().without(node(9)), ChangeError::NoMember(node(9))),
-        (none().without(node(1)).without(node(2)).without(node(3)), ConfigurationError::NoVoters.into()),
+        (
+            none().without(node(1)).without(node(2)).without(node(3)),
+            ConfigurationError::NoVoters.into(),
+        ),
         (none().without(node(2)).only_if(other), ChangeError::OtherMembers),
     ] {
         assert_eq!(change(&mut group, wrong), Reply::NotChanged(why));
@@ -303,8 +366,15 @@ fn a_change_that_makes_no_sense_is_refused_with_the_reason() {
     group.is_down[2] = true;
     pass(&mut group, 20);
     let silent = ChangeError::Silent(vec![node(3)]);
-    assert_eq!(change(&mut group, none().without(node(2))), Reply::NotChanged(silent), "only one of two would be left");
-    assert!(matches!(change(&mut group, none().without(node(3))), Reply::Changed { .. }), "nobody waits for the dead");
+    assert_eq!(
+        change(&mut group, none().without(node(2))),
+        Reply::NotChanged(silent),
+        "only one of two would be left"
+    );
+    assert!(
+        matches!(change(&mut group, none().without(node(3))), Reply::Changed { .. }),
+        "nobody waits for the dead"
+    );
 }
 
 #[test]
@@ -322,7 +392,10 @@ fn a_new_leader_does_not_count_on_its_dead_predecessor() {
     let mut group = three();
     group.is_down[0] = true;
     let other = if group.leader(99) == Some(1) { node(3) } else { node(2) };
-    assert_eq!(change(&mut group, Change::default().without(other)), Reply::NotChanged(ChangeError::UnderWay));
+    assert_eq!(
+        change(&mut group, Change::default().without(other)),
+        Reply::NotChanged(ChangeError::UnderWay)
+    );
     write(&mut group, 2, b"-two-");
 }
 
@@ -330,10 +403,19 @@ fn a_new_leader_does_not_count_on_its_dead_predecessor() {
 fn a_learner_of_an_older_release_can_be_removed() {
     let mut group = three();
     group.join(3);
-    assert!(matches!(change(&mut group, Change::default().learner(node(4))), Reply::Changed { .. }));
+    assert!(matches!(
+        change(&mut group, Change::default().learner(node(4))),
+        Reply::Changed { .. }
+    ));
     group.members[0].node.meet_changes(node(4), false);
-    assert_eq!(change(&mut group, Change::default().without(node(3))), Reply::NotChanged(ChangeError::OlderRelease(node(4))));
-    assert!(matches!(change(&mut group, Change::default().without(node(4))), Reply::Changed { .. }));
+    assert_eq!(
+        change(&mut group, Change::default().without(node(3))),
+        Reply::NotChanged(ChangeError::OlderRelease(node(4)))
+    );
+    assert!(matches!(
+        change(&mut group, Change::default().without(node(4))),
+        Reply::Changed { .. }
+    ));
 }
 
 /// The disk hangs in an idle cluster, so its node lacks nothing.
@@ -345,15 +427,25 @@ fn no_removal_relies_on_a_voter_that_stores_nothing() {
     group.deliver();
     write(&mut group, 2, b"-two-");
     pass_ms(&mut group, 2_000);
-    assert!(group.members[0].events().contains(&Event::Replied(9, Reply::NotChanged(ChangeError::Silent(vec![node(3)])))));
-    assert!(matches!(change(&mut group, Change::default().without(node(3))), Reply::Changed { .. }));
+    assert!(
+        group.members[0]
+            .events()
+            .contains(&Event::Replied(9, Reply::NotChanged(ChangeError::Silent(vec![node(3)]))))
+    );
+    assert!(matches!(
+        change(&mut group, Change::default().without(node(3))),
+        Reply::Changed { .. }
+    ));
     assert_eq!(voters(&group, 0), [1, 2]);
 }
 
 #[test]
 fn a_learner_whose_disk_hangs_gets_no_vote() {
     let mut group = three();
-    assert!(matches!(change(&mut group, Change::default().learner(node(2)).without(node(3))), Reply::Changed { .. }));
+    assert!(matches!(
+        change(&mut group, Change::default().learner(node(2)).without(node(3))),
+        Reply::Changed { .. }
+    ));
     group.members[0].ask(9, Request::Change(Change::default().voter(node(2))));
     let hung = hang(&mut group, 1);
     pass_ms(&mut group, 2_000);
@@ -367,7 +459,10 @@ fn a_learner_whose_disk_hangs_gets_no_vote() {
 #[test]
 fn a_late_answer_to_a_probe_gives_no_vote_to_a_dead_learner() {
     let mut group = three();
-    assert!(matches!(change(&mut group, Change::default().learner(node(2)).without(node(3))), Reply::Changed { .. }));
+    assert!(matches!(
+        change(&mut group, Change::default().learner(node(2)).without(node(3))),
+        Reply::Changed { .. }
+    ));
     group.members[0].ask(9, Request::Change(Change::default().voter(node(2))));
     let hung = hang(&mut group, 1);
     pass_ms(&mut group, 500);
@@ -391,28 +486,47 @@ fn a_promotion_that_waits_can_be_taken_back() {
     group.is_down[3] = true;
     group.members[0].ask(8, Request::Change(Change::default().voter(node(4))));
     pass_ms(&mut group, 500);
-    assert_eq!(change(&mut group, Change::default().voter(node(2))), Reply::NotChanged(ChangeError::Nothing));
+    assert_eq!(
+        change(&mut group, Change::default().voter(node(2))),
+        Reply::NotChanged(ChangeError::Nothing)
+    );
     group.members[0].ask(9, Request::Change(Change::default().learner(node(4))));
     group.is_down[3] = false;
     pass_ms(&mut group, 500);
     let events = group.members[0].events();
-    assert!(events.contains(&Event::Replied(8, Reply::NotChanged(ChangeError::Replaced))), "{events:?}");
-    assert!(events.iter().any(|event| matches!(event, Event::Replied(9, Reply::Changed { .. }))), "{events:?}");
+    assert!(
+        events.contains(&Event::Replied(8, Reply::NotChanged(ChangeError::Replaced))),
+        "{events:?}"
+    );
+    assert!(
+        events.iter().any(|event| matches!(event, Event::Replied(9, Reply::Changed { .. }))),
+        "{events:?}"
+    );
     assert_eq!((voters(&group, 0), group.told(3)), (vec![1, 2, 3], &b"-one-"[..]));
 }
 
 #[test]
 fn a_node_learns_of_its_removal() {
-    let is_removed = |group: &Group, at: usize| group.members[at].node.core().expect("it runs").is_removed();
+    let is_removed =
+        |group: &Group, at: usize| group.members[at].node.core().expect("it runs").is_removed();
     let mut group = three();
     group.join(3);
     assert!(!is_removed(&group, 3), "it has not joined yet");
-    assert!(matches!(change(&mut group, Change::default().learner(node(4))), Reply::Changed { .. }));
+    assert!(matches!(
+        change(&mut group, Change::default().learner(node(4))),
+        Reply::Changed { .. }
+    ));
     pass_ms(&mut group, 200);
-    assert!(matches!(change(&mut group, Change::default().without(node(4))), Reply::Changed { .. }));
+    assert!(matches!(
+        change(&mut group, Change::default().without(node(4))),
+        Reply::Changed { .. }
+    ));
     assert!(is_removed(&group, 3), "a learner never asks");
     group.is_down[2] = true;
-    assert!(matches!(change(&mut group, Change::default().without(node(3))), Reply::Changed { .. }));
+    assert!(matches!(
+        change(&mut group, Change::default().without(node(3))),
+        Reply::Changed { .. }
+    ));
     pass_ms(&mut group, 1_000);
     write(&mut group, 2, b"-two-");
     group.restart(2);
@@ -436,7 +550,13 @@ fn members_that_joined_later_take_their_snapshots_in_turn() {
     let join = (2..=4).map(node).fold(Change::default(), Change::voter);
     assert!(matches!(change(&mut group, join), Reply::Changed { .. }));
     (1..=40).for_each(|sequence| write(&mut group, sequence, b"-"));
-    let attempt = |seen: &Observation| if let Observation::SnapshotDropped { last } = seen { Some(last.index.0) } else { None };
-    let attempts: Vec<_> = group.members.iter().filter_map(|member| member.observed.iter().find_map(attempt)).collect();
+    let attempt = |seen: &Observation| {
+        if let Observation::SnapshotDropped { last } = seen { Some(last.index.0) } else { None }
+    };
+    let attempts: Vec<_> = group
+        .members
+        .iter()
+        .filter_map(|member| member.observed.iter().find_map(attempt))
+        .collect();
     assert_eq!(attempts, [40, 10, 20, 30]);
 }

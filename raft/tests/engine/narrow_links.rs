@@ -1,6 +1,8 @@
-//! A follower that catches up over a link which carries little. Heartbeats overtake the appends that wait for the link.
+//! A follower that catches up over a link which carries little. Heartbeats overtake the appends
+//! that wait for the link.
 //!
-//! Not here: the window by itself (`core::inflight`), and slow parts of snapshots (`core::progress`).
+//! Not here: the window by itself (`core::inflight`), and slow parts of snapshots
+//! (`core::progress`).
 
 use std::collections::VecDeque;
 
@@ -34,7 +36,8 @@ impl Link {
     fn carry(&mut self, group: &mut Group) {
         loop {
             group.members.iter_mut().for_each(|member| member.disk_works());
-            let sent: Vec<Message> = group.members.iter_mut().flat_map(|member| member.sent.drain(..)).collect();
+            let sent: Vec<Message> =
+                group.members.iter_mut().flat_map(|member| member.sent.drain(..)).collect();
             if sent.is_empty() {
                 return;
             }
@@ -56,7 +59,9 @@ impl Link {
     /// Lets the time between two heartbeats pass.
     fn pass(&mut self, group: &mut Group) {
         self.passed_bytes += BYTES_PER_HEARTBEAT;
-        while let Some(message) = self.queue.pop_front_if(|message| message.payload_bytes() <= self.passed_bytes) {
+        while let Some(message) =
+            self.queue.pop_front_if(|message| message.payload_bytes() <= self.passed_bytes)
+        {
             self.passed_bytes -= message.payload_bytes();
             arrive(group, message);
             self.carry(group);
@@ -74,7 +79,8 @@ fn arrive(group: &mut Group, message: Message) {
     group.members[to].input(Input::Message { from: message.envelope.from.node, message });
 }
 
-/// The follower misses 200 commands. Then one more comes with each heartbeat, so it can catch up within 100 heartbeats.
+/// The follower misses 200 commands. Then one more comes with each heartbeat, so it can catch up
+/// within 100 heartbeats.
 #[test]
 fn each_entry_is_sent_about_once() {
     for append_bytes_max in [1_000, 4_096, 30_000, 1 << 20] {
@@ -95,6 +101,9 @@ fn each_entry_is_sent_about_once() {
             link.pass(&mut group);
         }
         let (applied, sent) = (group.told(2).len() / COMMAND.len(), link.entries_sent);
-        assert!(applied >= 319 && sent <= 350, "appends of {append_bytes_max} bytes: {sent} entries sent, {applied} applied");
+        assert!(
+            applied >= 319 && sent <= 350,
+            "appends of {append_bytes_max} bytes: {sent} entries sent, {applied} applied"
+        );
     }
 }

@@ -35,7 +35,12 @@ enum Saves {
 impl Kept {
     /// Opens the state machine that has this disk.
     fn open(disk: &Disk) -> Self {
-        let state = disk.lock().expect("no panic").as_ref().map(|(state, _)| state.clone()).unwrap_or_default();
+        let state = disk
+            .lock()
+            .expect("no panic")
+            .as_ref()
+            .map(|(state, _)| state.clone())
+            .unwrap_or_default();
         Self { disk: Arc::clone(disk), state, ..Self::default() }
     }
 }
@@ -59,7 +64,9 @@ impl StateMachine for Kept {
         match self.saves {
             Saves::All => Some(Part { bytes, next: None }),
             Saves::Nothing => None,
-            Saves::OnlyFirstPart => from.is_none().then_some(Part { bytes, next: Some(Bytes::new()) }),
+            Saves::OnlyFirstPart => {
+                from.is_none().then_some(Part { bytes, next: Some(Bytes::new()) })
+            }
             // Nobody touches these pages, so they take no memory.
             Saves::TooMuch => Some(Part { bytes: vec![0; 1 << 30].into(), next: None }),
         }
@@ -79,7 +86,12 @@ impl StateMachine for Kept {
     }
 
     fn persisted(&self) -> Option<Bytes> {
-        self.disk.lock().expect("no panic").as_ref().filter(|_| !self.is_unreadable).map(|(_, note)| Bytes::copy_from_slice(note))
+        self.disk
+            .lock()
+            .expect("no panic")
+            .as_ref()
+            .filter(|_| !self.is_unreadable)
+            .map(|(_, note)| Bytes::copy_from_slice(note))
     }
 
     fn failure(&self) -> Option<&str> {
@@ -115,21 +127,33 @@ fn only_later_entries_are_applied_again() {
     let mut one = member();
     one.files.retain(|name, _| !name.0.starts_with("snap-"));
     assert_eq!(restart(&mut one), [Applied(5), Applied(6)]);
-    let output = |index, output| Reply::Applied { index: LogIndex(index), output: Bytes::from_static(output) };
-    assert_eq!(one.answers(command(SESSION, 2, b"b")), output(7, b"ab"), "the session is there, too");
+    let output = |index, output| Reply::Applied {
+        index: LogIndex(index),
+        output: Bytes::from_static(output),
+    };
+    assert_eq!(
+        one.answers(command(SESSION, 2, b"b")),
+        output(7, b"ab"),
+        "the session is there, too"
+    );
     assert_eq!(one.answers(command(SESSION, 4, b"d")), output(8, b"abcd"));
 }
 
 #[test]
 fn an_outdated_state_gives_way_to_a_snapshot_unless_that_is_damaged() {
-    for (is_damaged, applied) in [(false, &[Applied(7)][..]), (true, &[Applied(5), Applied(6), Applied(7)])] {
+    for (is_damaged, applied) in
+        [(false, &[Applied(7)][..]), (true, &[Applied(5), Applied(6), Applied(7)])]
+    {
         let mut one = member();
         one.config.raft.snapshots.trailing_entries = 9;
         restart(&mut one);
         let backup = one.config.machine.disk.lock().expect("no panic").clone();
         assert_eq!(one.answers(Request::Snapshot), Reply::SnapshotTaken { index: LogIndex(6) });
         *one.config.machine.disk.lock().expect("no panic") = backup;
-        one.files.iter_mut().filter(|(name, _)| is_damaged && name.0.starts_with("snap-")).for_each(|(_, bytes)| bytes[60] ^= 1);
+        one.files
+            .iter_mut()
+            .filter(|(name, _)| is_damaged && name.0.starts_with("snap-"))
+            .for_each(|(_, bytes)| bytes[60] ^= 1);
         assert_eq!(restart(&mut one), applied);
     }
 }
@@ -140,8 +164,12 @@ type Change = fn(&mut Vec<u8>, &mut Vec<u8>);
 /// The node believes a kept state only if it belongs to its log.
 #[test]
 fn a_state_that_does_not_fit_is_replaced_by_the_nodes_own_snapshot() {
-    let changes: [Change; 4] =
-        [|state, _| state.push(b'x'), |_, note| note.truncate(note.len() - 1), |_, note| note[60] ^= 1, |_, note| note.clear()];
+    let changes: [Change; 4] = [
+        |state, _| state.push(b'x'),
+        |_, note| note.truncate(note.len() - 1),
+        |_, note| note[60] ^= 1,
+        |_, note| note.clear(),
+    ];
     for how in changes {
         let mut one = member();
         if let Some((state, note)) = &mut *one.config.machine.disk.lock().expect("no panic") {
@@ -149,7 +177,10 @@ fn a_state_that_does_not_fit_is_replaced_by_the_nodes_own_snapshot() {
         }
         assert_eq!(restart(&mut one), [Applied(5), Applied(6)]);
         let reply = one.answers(Request::Query { query: Bytes::new() });
-        assert_eq!(reply, Reply::Answered { applied: LogIndex(6), output: Bytes::from_static(b"abc") });
+        assert_eq!(
+            reply,
+            Reply::Answered { applied: LogIndex(6), output: Bytes::from_static(b"abc") }
+        );
     }
     // The state of another cluster.
     let (mut one, mut other) = (member(), Member::new(1, 1, Kept::default()));

@@ -4,7 +4,9 @@ use squall_raft::membership::{Change, ChangeError};
 use squall_raft::message::{Body, Envelope, Message};
 use squall_raft::node::request::{Reply, Request};
 use squall_raft::process::Input;
-use squall_raft::types::{BootNumber, ClusterId, Incarnation, LogId, NodeId, Peer, SessionId, Term};
+use squall_raft::types::{
+    BootNumber, ClusterId, Incarnation, LogId, NodeId, Peer, SessionId, Term,
+};
 
 use crate::group::Group;
 use crate::member::{Event, Member, Told, command};
@@ -30,7 +32,10 @@ fn renew(group: &mut Group) {
 }
 
 fn is_renewed(group: &mut Group) -> bool {
-    group.members[0].events().iter().any(|event| matches!(event, Event::Replied(9, Reply::Changed { .. })))
+    group.members[0]
+        .events()
+        .iter()
+        .any(|event| matches!(event, Event::Replied(9, Reply::Changed { .. })))
 }
 
 /// Starts the lost member with an empty disk.
@@ -67,13 +72,16 @@ fn a_lost_member_votes_again_when_it_has_the_log() {
     assert!(group.leader(99).is_some(), "it counts again");
 }
 
-/// A process whose disk hangs cannot be stopped at once, and it answers heartbeats under any later incarnation.
+/// A process whose disk hangs cannot be stopped at once, and it answers heartbeats under any later
+/// incarnation.
 #[test]
 fn a_member_gets_the_whole_log_though_its_earlier_process_has_answered() {
     let mut group = with_a_loss();
     renew(&mut group);
     group.is_down[2] = false;
-    group.loses = |message| message.envelope.to.node == LOST && !matches!(message.body, Body::Heartbeat { .. });
+    group.loses = |message| {
+        message.envelope.to.node == LOST && !matches!(message.body, Body::Heartbeat { .. })
+    };
     group.wake(0);
     group.loses = |_| false;
     let life = incarnation(&group);
@@ -94,12 +102,24 @@ fn it_never_acts_as_what_it_was_before() {
     let mut asks = |to: Incarnation| {
         let peer = |node, incarnation| Peer { node, incarnation };
         let (from, to) = (peer(NodeId(2), Incarnation(0)), peer(LOST, to));
-        let envelope = Envelope { cluster: ClusterId(1), from, to, term, boot: BootNumber(1), session: 0, round: 0 };
+        let envelope = Envelope {
+            cluster: ClusterId(1),
+            from,
+            to,
+            term,
+            boot: BootNumber(1),
+            session: 0,
+            round: 0,
+        };
         let message = Message { envelope, body: Body::RequestVote { last: LogId::new(8, 99) } };
         group.members[2].boot.now = group.members[2].boot.now.plus_ns(1_000_000_000);
         group.members[2].input(Input::Message { from: NodeId(2), message });
         group.members[2].disk_works();
-        group.members[2].sent.drain(..).find(|answer| matches!(answer.body, Body::Vote { .. })).map(|answer| answer.envelope.from)
+        group.members[2]
+            .sent
+            .drain(..)
+            .find(|answer| matches!(answer.body, Body::Vote { .. }))
+            .map(|answer| answer.envelope.from)
     };
     assert_eq!(asks(Incarnation(0)), None, "a request to its earlier life");
     assert_eq!(asks(life), Some(Peer { node: LOST, incarnation: life }));
@@ -113,7 +133,15 @@ fn late_answers_of_an_earlier_life_count_for_nothing() {
     let core = group.members[0].node.core().expect("it runs");
     let (term, last) = (core.hard_state().term, core.log().last().index);
     let [me, from] = [NodeId(1), LOST].map(|node| Peer { node, ..Peer::default() });
-    let envelope = Envelope { cluster: ClusterId(1), from, to: me, term, boot: BootNumber(1), session: 1, round: 1 };
+    let envelope = Envelope {
+        cluster: ClusterId(1),
+        from,
+        to: me,
+        term,
+        boot: BootNumber(1),
+        session: 1,
+        round: 1,
+    };
     let message = Message { envelope, body: Body::Appended { matched: last } };
     group.members[0].input(Input::Message { from: LOST, message });
     group.deliver();
@@ -162,24 +190,40 @@ fn nobody_begins_a_new_life_beside_a_member_of_an_older_release() {
     let refused = Some(Event::Replied(9, Reply::NotChanged(ChangeError::OlderRelease(NodeId(2)))));
     assert_eq!(asks(Change::default().renewed(LOST)), refused);
     assert_eq!(asks(Change::default().at(LOST, "node-3:7000")), refused);
-    assert!(matches!(asks(Change::default().without(LOST)), Some(Event::Replied(9, Reply::Changed { .. }))));
+    assert!(matches!(
+        asks(Change::default().without(LOST)),
+        Some(Event::Replied(9, Reply::Changed { .. }))
+    ));
     asks(Change::default().learner(LOST));
     assert_eq!(incarnation(&group), Incarnation(0));
 }
 
-/// The follower's log is from before the leader's present incarnation, and cannot grow before it is repaired.
+/// The follower's log is from before the leader's present incarnation, and cannot grow before it is
+/// repaired.
 #[test]
 fn a_damaged_follower_asks_its_leader_by_the_name_that_it_hears() {
     let mut group = with_a_loss();
     group.rot(1, b"-one-");
     group.restart(1);
     let follower = &mut group.members[1];
-    let (from, to) = (Peer { node: LOST, incarnation: Incarnation(5) }, Peer { node: NodeId(2), ..Peer::default() });
-    let envelope = Envelope { cluster: ClusterId(1), from, to, term: Term(9), boot: BootNumber(1), session: 1, round: 1 };
+    let (from, to) = (
+        Peer { node: LOST, incarnation: Incarnation(5) },
+        Peer { node: NodeId(2), ..Peer::default() },
+    );
+    let envelope = Envelope {
+        cluster: ClusterId(1),
+        from,
+        to,
+        term: Term(9),
+        boot: BootNumber(1),
+        session: 1,
+        round: 1,
+    };
     follower.input(Input::Message {
         from: LOST,
         message: Message { envelope, body: Body::Heartbeat { commit: Default::default() } },
     });
-    let request = follower.sent.iter().find(|message| matches!(message.body, Body::RequestEntries { .. }));
+    let request =
+        follower.sent.iter().find(|message| matches!(message.body, Body::RequestEntries { .. }));
     assert_eq!(request.map(|request| request.envelope.to), Some(from));
 }

@@ -1,4 +1,5 @@
-//! Members whose disks have rotted in different places help each other. Messages and disks are moved by hand.
+//! Members whose disks have rotted in different places help each other. Messages and disks are
+//! moved by hand.
 //!
 //! The storm covers the same with faults (`sim/scenarios/disks`).
 
@@ -44,8 +45,16 @@ fn two_disks_that_rotted_in_different_places_lose_nothing() {
     group.leader(60).expect("a leader without damage");
     group.tick();
     for at in 0..2 {
-        assert_eq!((group.lost(at), group.told(at)), (vec![], &b"-first--second--third--fourth-"[..]));
-        assert!(group.members[at].observed.iter().any(|seen| matches!(seen, Observation::Mended { .. })));
+        assert_eq!(
+            (group.lost(at), group.told(at)),
+            (vec![], &b"-first--second--third--fourth-"[..])
+        );
+        assert!(
+            group.members[at]
+                .observed
+                .iter()
+                .any(|seen| matches!(seen, Observation::Mended { .. }))
+        );
         // The payloads are on the disks, too.
         group.restart(at);
         assert_eq!(group.lost(at), []);
@@ -72,8 +81,8 @@ fn an_entry_that_may_be_committed_is_waited_for() {
     assert_eq!((group.lost(0), group.lost(1)), (vec![], vec![]));
 }
 
-/// Nodes 1 and 2 have written a command each that nobody else got, and both are damaged. Their logs are longer than that of
-/// node 3, so they would never vote for it.
+/// Nodes 1 and 2 have written a command each that nobody else got, and both are damaged. Their logs
+/// are longer than that of node 3, so they would never vote for it.
 #[test]
 fn a_command_that_a_quorum_lacks_is_given_up() {
     let mut group = settled();
@@ -95,16 +104,26 @@ fn a_command_that_a_quorum_lacks_is_given_up() {
     assert_eq!(group.lost(leader), []);
     group.members[leader].ask(
         4,
-        Request::Command { session: SessionId(2), sequence: 5, first_outstanding: 5, command: Bytes::from_static(b"-fifth-") },
+        Request::Command {
+            session: SessionId(2),
+            sequence: 5,
+            first_outstanding: 5,
+            command: Bytes::from_static(b"-fifth-"),
+        },
     );
     group.deliver();
-    let answered = |event: &crate::member::Event| matches!(event, crate::member::Event::Replied(4, Reply::Applied { .. }));
+    let answered = |event: &crate::member::Event| {
+        matches!(event, crate::member::Event::Replied(4, Reply::Applied { .. }))
+    };
     assert!(group.members[leader].events().iter().any(answered));
     for _ in 0..9 {
         group.tick();
     }
     for at in 0..3 {
-        assert_eq!((group.lost(at), group.told(at)), (vec![], &b"-first--second--third--fourth--fifth-"[..]));
+        assert_eq!(
+            (group.lost(at), group.told(at)),
+            (vec![], &b"-first--second--third--fourth--fifth-"[..])
+        );
     }
 }
 
@@ -133,7 +152,8 @@ fn a_damaged_entry_is_not_acknowledged() {
     assert_eq!(group.lost(1), []);
 }
 
-/// The member has read the second entry before it rotted. Only the repair of the first one meets this damage.
+/// The member has read the second entry before it rotted. Only the repair of the first one meets
+/// this damage.
 #[test]
 fn a_repair_gets_further_payloads_that_its_segment_has_lost() {
     for cache_bytes in [0, 1 << 20] {
@@ -148,7 +168,11 @@ fn a_repair_gets_further_payloads_that_its_segment_has_lost() {
         for _ in 0..9 {
             group.tick();
         }
-        assert_eq!(group.told(1), b"-first--second--third--fourth-", "with a cache of {cache_bytes} bytes");
+        assert_eq!(
+            group.told(1),
+            b"-first--second--third--fourth-",
+            "with a cache of {cache_bytes} bytes"
+        );
         group.restart(1);
         assert_eq!(group.lost(1), []);
     }
@@ -165,7 +189,12 @@ fn a_member_asks_for_a_snapshot_if_repairs_do_not_help() {
         group.tick();
     }
     // The leader tries to take one. This state machine has none.
-    assert!(group.members[0].observed.iter().any(|seen| matches!(seen, Observation::SnapshotDropped { .. })));
+    assert!(
+        group.members[0]
+            .observed
+            .iter()
+            .any(|seen| matches!(seen, Observation::SnapshotDropped { .. }))
+    );
 }
 
 #[test]
@@ -177,7 +206,10 @@ fn a_follower_without_room_for_a_repair_asks_for_a_snapshot() {
     group.members[1].room = group.members[1].used() * 5 / 2;
     (0..20).for_each(|_| group.tick());
     assert_eq!((group.members[1].halted, group.lost(1)), (None, vec![4]));
-    let has_tried = group.members[0].observed.iter().any(|seen| matches!(seen, Observation::SnapshotDropped { .. }));
+    let has_tried = group.members[0]
+        .observed
+        .iter()
+        .any(|seen| matches!(seen, Observation::SnapshotDropped { .. }));
     assert!(has_tried, "the leader was asked, though its state machine has no snapshots");
 }
 
@@ -221,7 +253,8 @@ fn a_snapshot_replaces_an_entry_that_rots_after_it_was_applied() {
     member.answers(command(SessionId(2), 1, b"-first-"));
     member.rot(b"-first-");
     let [from, to] = [2, 1].map(|node| Peer { node: NodeId(node), ..Peer::default() });
-    let envelope = Envelope { cluster: ClusterId(1), from, to, term: Term(1), ..Envelope::default() };
+    let envelope =
+        Envelope { cluster: ClusterId(1), from, to, term: Term(1), ..Envelope::default() };
     let message = Message { envelope, body: Body::RequestEntries { first: LogId::new(1, 3) } };
     member.input(Input::Message { from: from.node, message });
     member.disk_works();

@@ -52,7 +52,10 @@ fn each_step_towards_a_new_segment_shows_that_the_disk_works() {
 fn an_operation_of_an_earlier_boot_hides_no_stall() {
     let mut member = leader();
     assert!(!stalls(&mut member));
-    member.input(Input::DiskDone { op: OpId { boot: BootNumber(1), seq: 1 }, result: Ok(DiskReply::Done) });
+    member.input(Input::DiskDone {
+        op: OpId { boot: BootNumber(1), seq: 1 },
+        result: Ok(DiskReply::Done),
+    });
     assert!(stalls(&mut member));
 }
 
@@ -65,7 +68,11 @@ fn a_failed_operation_of_a_snapshot_hides_no_stall() {
     member.ask(1, Request::Register);
     member.ask(2, Request::Snapshot);
     assert!(!stalls(&mut member));
-    let (op, _) = member.disk.iter().find(|(_, what)| matches!(what, DiskOp::Create { .. })).expect("a snapshot begins");
+    let (op, _) = member
+        .disk
+        .iter()
+        .find(|(_, what)| matches!(what, DiskOp::Create { .. }))
+        .expect("a snapshot begins");
     member.input(Input::DiskDone { op: *op, result: Err(DiskError::Io) });
     assert!(stalls(&mut member));
 }
@@ -84,21 +91,25 @@ fn a_leader_is_busy_while_its_disk_is_far_behind() {
         if sequence == 8 {
             // Only the first command becomes durable.
             leader.disk = take(&mut held);
-            let durable = |leader: &Member<Told>| leader.node.core().expect("it runs").durable_log();
+            let durable =
+                |leader: &Member<Told>| leader.node.core().expect("it runs").durable_log();
             let before = durable(leader);
             while durable(leader) == before {
                 assert!(leader.disk_works_once());
             }
         }
         leader.command(sequence, SessionId(2), sequence, &[7; 1_000]);
-        busy.push(leader.events().contains(&Event::Replied(sequence, Reply::Refused(Refused::Busy))));
+        busy.push(
+            leader.events().contains(&Event::Replied(sequence, Reply::Refused(Refused::Busy))),
+        );
         held.append(&mut leader.disk);
         group.deliver();
     }
     assert_eq!(busy, [false, false, false, false, true, true, true, false, true]);
 }
 
-/// Its answers to heartbeats show that the first append has arrived. Each copy would add an answer that waits for its disk.
+/// Its answers to heartbeats show that the first append has arrived. Each copy would add an answer
+/// that waits for its disk.
 #[test]
 fn a_follower_with_a_stalled_disk_gets_no_copies_of_an_append() {
     let mut group = Group::new(3);
@@ -109,10 +120,13 @@ fn a_follower_with_a_stalled_disk_gets_no_copies_of_an_append() {
         group.members[0].tick();
         for message in take(&mut group.members[0].sent) {
             let to = usize::from(message.envelope.to.node == NodeId(3)) + 1;
-            appends += usize::from(matches!(&message.body, Body::Append { entries, .. } if !entries.is_empty()));
+            appends += usize::from(
+                matches!(&message.body, Body::Append { entries, .. } if !entries.is_empty()),
+            );
             group.members[to].input(Input::Message { from: NodeId(1), message });
             for message in take(&mut group.members[to].sent) {
-                group.members[0].input(Input::Message { from: message.envelope.from.node, message });
+                group.members[0]
+                    .input(Input::Message { from: message.envelope.from.node, message });
             }
         }
     }

@@ -14,7 +14,11 @@ use crate::member::Member;
 
 /// Delivers a message in the term, session and round of the last one that went to its sender.
 fn hear(member: &mut Member<Kv>, from: u64, body: Body) {
-    let to_sender = member.sent.iter().rev().find(|sent| sent.envelope.to.node == NodeId(from) && sent.body.kind() != "greeting");
+    let to_sender = member
+        .sent
+        .iter()
+        .rev()
+        .find(|sent| sent.envelope.to.node == NodeId(from) && sent.body.kind() != "greeting");
     let asked = to_sender.expect("it was asked").envelope;
     let envelope = Envelope { from: asked.to, to: asked.from, ..asked };
     member.input(Input::Message { from: NodeId(from), message: Message { envelope, body } });
@@ -60,26 +64,37 @@ fn a_snapshot_that_cannot_be_read_for_a_follower_is_taken_again() {
     let mut member = leader_with_snapshot();
     member.fails_at = Some((0, DiskError::Io));
     hear(&mut member, 2, LACKS_FIRST);
-    let taken = member.observed.iter().filter(|seen| matches!(seen, Observation::SnapshotTaken { .. }));
+    let taken =
+        member.observed.iter().filter(|seen| matches!(seen, Observation::SnapshotTaken { .. }));
     assert_eq!((member.fails_at, taken.count()), (None, 2));
 }
 
 /// Returns the snapshots of which node 3 is sent parts, once it turns out to have an empty log.
 fn sent_to_empty_follower(member: &mut Member<Kv>) -> Vec<LogId> {
     for _ in 0..5 {
-        let asked = member.sent.iter().rev().filter(|sent| sent.envelope.to.node == NodeId(3)).find_map(|sent| match sent.body {
-            Body::Append { prev, .. } => Some(prev.index),
-            _ => None,
-        });
-        hear(member, 3, Body::Rejected { prev: asked.expect("it was asked"), hint: LogId::default() });
+        let asked =
+            member.sent.iter().rev().filter(|sent| sent.envelope.to.node == NodeId(3)).find_map(
+                |sent| match sent.body {
+                    Body::Append { prev, .. } => Some(prev.index),
+                    _ => None,
+                },
+            );
+        hear(
+            member,
+            3,
+            Body::Rejected { prev: asked.expect("it was asked"), hint: LogId::default() },
+        );
         member.tick();
         hear(member, 2, Body::HeartbeatAck { tail: LogIndex(0), matched: LogIndex(0) });
     }
-    let part = |sent: &Message| if let Body::Snapshot { part } = &sent.body { Some(part.last) } else { None };
+    let part = |sent: &Message| {
+        if let Body::Snapshot { part } = &sent.body { Some(part.last) } else { None }
+    };
     member.sent.iter().filter_map(part).collect()
 }
 
-/// A leader with a snapshot of its first entry. Its state machine refuses the state after two more commands.
+/// A leader with a snapshot of its first entry. Its state machine refuses the state after two more
+/// commands.
 fn leader_that_refuses(machine: Kv) -> Member<Kv> {
     let mut member = Member::new(1, 3, machine.refusing_snapshots(999_999));
     elect(&mut member, Term(1));
@@ -93,7 +108,10 @@ fn leader_that_refuses(machine: Kv) -> Member<Kv> {
 fn reach_refused_state(member: &mut Member<Kv>) {
     for (sequence, key) in [(1, "a"), (2, "b")] {
         let command = Operation::Put { key: key.into(), value: key.into() }.encode();
-        member.ask(1, Request::Command { session: SessionId(2), sequence, first_outstanding: 1, command });
+        member.ask(
+            1,
+            Request::Command { session: SessionId(2), sequence, first_outstanding: 1, command },
+        );
     }
     hear(member, 2, Body::Appended { matched: LogIndex(4) });
     assert_eq!(member.answers(Request::Snapshot), Reply::Refused(Refused::NoSnapshot));
@@ -102,7 +120,8 @@ fn reach_refused_state(member: &mut Member<Kv>) {
 #[test]
 fn a_database_that_refuses_its_present_state_sends_the_snapshot_that_it_has() {
     let mut member = leader_that_refuses(Kv::database());
-    member.config.machine = member.node.applier().expect("it runs").machine().after_crash().expect("it is a database");
+    member.config.machine =
+        member.node.applier().expect("it runs").machine().after_crash().expect("it is a database");
     member.restart();
     assert_eq!(member.node.applied(), LogIndex(4));
     elect(&mut member, Term(2));
@@ -156,7 +175,11 @@ fn a_follower_that_cannot_store_a_snapshot_does_not_keep_the_log() {
         member.ask(1, Request::Register);
         hear(&mut member, 2, Body::Appended { matched: LogIndex(2) });
         assert_eq!(member.answers(Request::Snapshot), Reply::SnapshotTaken { index: LogIndex(2) });
-        assert_eq!(member.node.core().expect("it runs").log().head().index, LogIndex(head), "after {attempts} attempts");
+        assert_eq!(
+            member.node.core().expect("it runs").log().head().index,
+            LogIndex(head),
+            "after {attempts} attempts"
+        );
     }
 }
 
@@ -188,7 +211,10 @@ fn rounds_of_reads_do_not_use_up_the_patience_with_a_part() {
         hear(&mut member, 2, Body::HeartbeatAck { tail: LogIndex(1), matched: LogIndex(1) });
         hear(&mut member, 2, LACKS_FIRST);
     }
-    assert_eq!(member.sent.iter().filter(|sent| matches!(sent.body, Body::Snapshot { .. })).count(), 1);
+    assert_eq!(
+        member.sent.iter().filter(|sent| matches!(sent.body, Body::Snapshot { .. })).count(),
+        1
+    );
 }
 
 #[test]
@@ -202,7 +228,9 @@ fn reads_of_a_snapshot_hide_no_stalled_write() {
     assert_eq!(sessions_of_parts(&member).len(), 1);
     member.boot.now = member.boot.now.plus_ns(1);
     member.query(2);
-    assert!(member.observed.iter().any(|seen| matches!(seen, Observation::LeaderDiskStalled { .. })));
+    assert!(
+        member.observed.iter().any(|seen| matches!(seen, Observation::LeaderDiskStalled { .. }))
+    );
 }
 
 /// No honest member does that.

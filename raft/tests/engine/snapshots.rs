@@ -1,7 +1,7 @@
 //! Snapshots of a single node: taking one on request, starting from it, and bad ones.
 //!
-//! Not here: a disk without room (`full_disk.rs`). The storm covers clusters, crashes and leaders that send snapshots
-//! (`sim/scenarios/snapshots`).
+//! Not here: a disk without room (`full_disk.rs`). The storm covers clusters, crashes and leaders
+//! that send snapshots (`sim/scenarios/snapshots`).
 
 use bytes::Bytes;
 use squall_raft::applier::command::Command;
@@ -19,10 +19,12 @@ use squall_raft::types::{ClusterId, LogId, LogIndex, NodeId, Peer, SessionId, Te
 use crate::member::{Member, Told};
 
 /// A snapshot of version 1, as stored in `testdata`. Every later release must read these bytes.
-const GOLDEN: &[u8] = include_bytes!("../../testdata/snap-v1/snap-0000000000000004-0000000000000001.data");
+const GOLDEN: &[u8] =
+    include_bytes!("../../testdata/snap-v1/snap-0000000000000004-0000000000000001.data");
 
 pub fn put(value: &'static str) -> Bytes {
-    Operation::Put { key: Bytes::from_static(b"k"), value: Bytes::from_static(value.as_bytes()) }.encode()
+    Operation::Put { key: Bytes::from_static(b"k"), value: Bytes::from_static(value.as_bytes()) }
+        .encode()
 }
 
 fn get() -> Request {
@@ -39,7 +41,12 @@ pub fn leader() -> Member<Kv> {
 }
 
 pub fn write(member: &mut Member<Kv>, sequence: u64, value: &'static str) {
-    let command = Request::Command { session: SessionId(2), sequence, first_outstanding: sequence, command: put(value) };
+    let command = Request::Command {
+        session: SessionId(2),
+        sequence,
+        first_outstanding: sequence,
+        command: put(value),
+    };
     assert!(matches!(member.answers(command), Reply::Applied { .. }));
 }
 
@@ -67,7 +74,12 @@ fn a_node_starts_from_the_snapshot_that_was_asked_for() {
     member.lead();
     assert_eq!(member.node.core().expect("it runs").log().head().index, index);
     assert_eq!(value(&mut member), is("two"));
-    let repeated = Request::Command { session: SessionId(2), sequence: 2, first_outstanding: 2, command: put("three") };
+    let repeated = Request::Command {
+        session: SessionId(2),
+        sequence: 2,
+        first_outstanding: 2,
+        command: put("three"),
+    };
     assert!(matches!(member.answers(repeated), Reply::Applied { .. }));
     assert_eq!(value(&mut member), is("two"), "the session remembers its commands");
 }
@@ -79,8 +91,11 @@ fn a_log_that_ends_before_its_snapshot_begins_anew_behind_it() {
     let before = member.files.clone();
     write(&mut member, 2, "two");
     assert_eq!(member.answers(Request::Snapshot), Reply::SnapshotTaken { index: LogIndex(4) });
-    let newest =
-        member.files.iter().filter(|(name, _)| name.0.starts_with("snap-")).map(|(name, file)| (name.clone(), file.clone()));
+    let newest = member
+        .files
+        .iter()
+        .filter(|(name, _)| name.0.starts_with("snap-"))
+        .map(|(name, file)| (name.clone(), file.clone()));
     member.files = before.into_iter().chain(newest).collect();
     for _ in 0..2 {
         member.restart();
@@ -117,7 +132,11 @@ fn a_snapshot_that_cannot_be_written_costs_nothing_else() {
     for failing in 0..3 {
         let mut member = leader();
         member.fails_at = Some((failing, DiskError::NoSpace));
-        assert_eq!(member.answers(Request::Snapshot), Reply::Refused(Refused::NoSnapshot), "operation {failing}");
+        assert_eq!(
+            member.answers(Request::Snapshot),
+            Reply::Refused(Refused::NoSnapshot),
+            "operation {failing}"
+        );
         assert_eq!(snapshots(&member), []);
         write(&mut member, 2, "two");
         assert_eq!(member.answers(Request::Snapshot), Reply::SnapshotTaken { index: LogIndex(4) });
@@ -125,7 +144,8 @@ fn a_snapshot_that_cannot_be_written_costs_nothing_else() {
     }
 }
 
-/// No peer could repair the entry. An intact log keeps its trailing entries, and needs no new snapshot.
+/// No peer could repair the entry. An intact log keeps its trailing entries, and needs no new
+/// snapshot.
 #[test]
 fn a_start_purges_a_damaged_entry_that_its_snapshot_covers() {
     for (is_damaged, head) in [(false, 0), (true, 4)] {
@@ -134,20 +154,25 @@ fn a_start_purges_a_damaged_entry_that_its_snapshot_covers() {
         member.restart();
         member.lead();
         member.answers(Request::Snapshot);
-        let (_, log) = member.files.iter_mut().find(|(name, _)| name.0.ends_with(".log")).expect("a segment");
+        let (_, log) =
+            member.files.iter_mut().find(|(name, _)| name.0.ends_with(".log")).expect("a segment");
         let at = log.windows(3).position(|bytes| bytes == b"one").expect("the value");
         log[at] ^= u8::from(is_damaged);
         member.observed.clear();
         member.restart();
         let log = member.node.core().expect("it runs").log();
         assert_eq!((log.head().index, log.is_damaged()), (LogIndex(head), false));
-        assert_eq!(member.observed.iter().any(|seen| matches!(seen, Observation::SnapshotTaken { .. })), is_damaged);
+        assert_eq!(
+            member.observed.iter().any(|seen| matches!(seen, Observation::SnapshotTaken { .. })),
+            is_damaged
+        );
         member.lead();
         assert_eq!(value(&mut member), is("one"));
     }
 }
 
-/// A damaged snapshot is skipped if the log still begins at its beginning. Otherwise a node without peers does not start.
+/// A damaged snapshot is skipped if the log still begins at its beginning. Otherwise a node without
+/// peers does not start.
 #[test]
 fn a_damaged_snapshot_is_never_believed() {
     for (keeps_log, byte) in [(true, 3), (true, 70), (false, 3), (false, 70)] {
@@ -160,11 +185,19 @@ fn a_damaged_snapshot_is_never_believed() {
         member.files.get_mut(&name).expect("it is there")[byte] ^= 1;
         member.restart();
         if keeps_log {
-            assert!(member.observed.iter().any(|seen| matches!(seen, Observation::SnapshotDropped { .. })));
+            assert!(
+                member
+                    .observed
+                    .iter()
+                    .any(|seen| matches!(seen, Observation::SnapshotDropped { .. }))
+            );
             member.lead();
             assert_eq!(value(&mut member), is("one"));
         } else {
-            assert_eq!(member.halted, Some("the head of the log was purged, and no whole snapshot covers it"));
+            assert_eq!(
+                member.halted,
+                Some("the head of the log was purged, and no whole snapshot covers it")
+            );
         }
     }
 }
@@ -210,7 +243,9 @@ fn a_snapshot_that_nothing_replaces_stays_on_the_disk() {
     let all = of_three(GOLDEN, last);
     let mut member = Member::new(1, 3, Kv::default());
     let Message { envelope, .. } = part(last, 0, 0, b"");
-    let body = Body::Snapshot { part: Box::new(SnapshotPart { last, file_bytes: all.len() as u64, offset: 0, bytes: all }) };
+    let body = Body::Snapshot {
+        part: Box::new(SnapshotPart { last, file_bytes: all.len() as u64, offset: 0, bytes: all }),
+    };
     member.input(Input::Message { from: NodeId(2), message: Message { envelope, body } });
     member.disk_works();
     let name = snapshots(&member).pop().expect("it is kept");
@@ -223,7 +258,8 @@ fn a_snapshot_that_nothing_replaces_stays_on_the_disk() {
     }
 }
 
-/// The log names the members, so the node can still vote. It must not lead, and asks its leader for another snapshot.
+/// The log names the members, so the node can still vote. It must not lead, and asks its leader for
+/// another snapshot.
 #[test]
 fn a_follower_whose_only_snapshot_is_damaged_gets_another_one() {
     let last = LogId::new(1, 4);
@@ -248,10 +284,16 @@ fn a_follower_whose_only_snapshot_is_damaged_gets_another_one() {
             member.tick();
             member.disk_works();
         }
-        assert!(member.sent.iter().all(|sent| sent.body.kind() == "greeting"), "it does not campaign");
+        assert!(
+            member.sent.iter().all(|sent| sent.body.kind() == "greeting"),
+            "it does not campaign"
+        );
     }
     let core = member.node.core().expect("it runs");
-    assert_eq!((core.log().last(), core.commit_index(), core.membership().voters().len()), (last, last.index, 3));
+    assert_eq!(
+        (core.log().last(), core.commit_index(), core.membership().voters().len()),
+        (last, last.index, 3)
+    );
     member.node.audit().expect("its counts are right");
 
     send(&mut member, Body::Heartbeat { commit: last.index });
@@ -270,11 +312,21 @@ fn a_follower_that_gets_one_snapshot_after_another_keeps_few() {
     let (mut other, mut member) = (leader(), Member::new(1, 3, Kv::default()));
     for sequence in 2..6 {
         write(&mut other, sequence, "more");
-        let Reply::SnapshotTaken { index } = other.answers(Request::Snapshot) else { panic!("there is news") };
-        let (last, file) = (LogId { term: Term(1), index }, snapshots(&other).pop().expect("it was taken"));
+        let Reply::SnapshotTaken { index } = other.answers(Request::Snapshot) else {
+            panic!("there is news")
+        };
+        let (last, file) =
+            (LogId { term: Term(1), index }, snapshots(&other).pop().expect("it was taken"));
         let all = of_three(&other.files[&file], last);
         let Message { envelope, .. } = part(last, 0, 0, b"");
-        let body = Body::Snapshot { part: Box::new(SnapshotPart { last, file_bytes: all.len() as u64, offset: 0, bytes: all }) };
+        let body = Body::Snapshot {
+            part: Box::new(SnapshotPart {
+                last,
+                file_bytes: all.len() as u64,
+                offset: 0,
+                bytes: all,
+            }),
+        };
         member.input(Input::Message { from: NodeId(2), message: Message { envelope, body } });
         member.disk_works();
         assert_eq!(member.node.applier().expect("it runs").applied(), index);
@@ -291,7 +343,14 @@ fn an_order_is_answered_whenever_it_comes() {
     let newer = other.files[&snapshots(&other).pop().expect("it was taken")].clone();
     let whole = |state: &[u8], last| {
         let all = of_three(state, last);
-        Body::Snapshot { part: Box::new(SnapshotPart { last, file_bytes: all.len() as u64, offset: 0, bytes: all }) }
+        Body::Snapshot {
+            part: Box::new(SnapshotPart {
+                last,
+                file_bytes: all.len() as u64,
+                offset: 0,
+                bytes: all,
+            }),
+        }
     };
     let send = |member: &mut Member<Kv>, body| {
         let Message { envelope, .. } = part(LogId::default(), 0, 0, b"");
@@ -303,14 +362,27 @@ fn an_order_is_answered_whenever_it_comes() {
         let mut member = Member::new(1, 3, Kv::default());
         send(&mut member, whole(GOLDEN, prev));
         member.disk_works();
-        send(&mut member, Body::Append { prev, entries: [Entry { id, payload: Payload::Noop }].into(), commit: id.index });
+        send(
+            &mut member,
+            Body::Append {
+                prev,
+                entries: [Entry { id, payload: Payload::Noop }].into(),
+                commit: id.index,
+            },
+        );
         member.disk_works();
         send(&mut member, whole(&newer, LogId::new(5, 6)));
         if !(0..steps).all(|_| member.disk_works_once()) {
             break;
         }
         let reply = member.answers(Request::Snapshot);
-        assert!(matches!(reply, Reply::SnapshotTaken { index } | Reply::NothingNew { index } if index >= id.index), "{reply:?}");
+        assert!(
+            matches!(
+                reply,
+                Reply::SnapshotTaken { index } | Reply::NothingNew { index } if index >= id.index
+            ),
+            "{reply:?}"
+        );
         steps += 1;
     }
     assert!(steps > 3, "{steps} steps");
@@ -319,16 +391,30 @@ fn an_order_is_answered_whenever_it_comes() {
 /// A leader's message with a part of a snapshot.
 fn part(last: LogId, file_bytes: u64, offset: u64, bytes: &'static [u8]) -> Message {
     let peer = |node| Peer { node: NodeId(node), ..Peer::default() };
-    let envelope = Envelope { cluster: ClusterId(1), from: peer(2), to: peer(1), term: Term(5), ..Envelope::default() };
-    let part = Box::new(SnapshotPart { last, file_bytes, offset, bytes: Bytes::from_static(bytes) });
+    let envelope = Envelope {
+        cluster: ClusterId(1),
+        from: peer(2),
+        to: peer(1),
+        term: Term(5),
+        ..Envelope::default()
+    };
+    let part =
+        Box::new(SnapshotPart { last, file_bytes, offset, bytes: Bytes::from_static(bytes) });
     Message { envelope, body: Body::Snapshot { part } }
 }
 
-/// The work in flight after each disk operation, without repetitions: the bytes that are done, and all bytes.
+/// The work in flight after each disk operation, without repetitions: the bytes that are done, and
+/// all bytes.
 fn progress(member: &mut Member<Kv>) -> Vec<(Work, u64, Option<u64>)> {
     let mut seen = Vec::new();
     while member.disk_works_once() {
-        seen.extend(member.node.snapshots_under_way().into_iter().map(|seen| (seen.work, seen.bytes, seen.total_bytes)));
+        seen.extend(
+            member
+                .node
+                .snapshots_under_way()
+                .into_iter()
+                .map(|seen| (seen.work, seen.bytes, seen.total_bytes)),
+        );
     }
     seen.dedup();
     seen
@@ -344,16 +430,22 @@ fn the_progress_of_a_snapshot_is_shown_in_bytes() {
 
     let mut member = Member::new(1, 3, Kv::default());
     let (first, second) = GOLDEN.split_at(GOLDEN.len() / 2);
-    member.input(Input::Message { from: NodeId(2), message: part(LogId::new(1, 4), all, 0, first) });
+    member
+        .input(Input::Message { from: NodeId(2), message: part(LogId::new(1, 4), all, 0, first) });
     assert_eq!(progress(&mut member), [(Work::Receiving, half, Some(all))]);
-    member.input(Input::Message { from: NodeId(2), message: part(LogId::new(1, 4), all, half, second) });
+    member.input(Input::Message {
+        from: NodeId(2),
+        message: part(LogId::new(1, 4), all, half, second),
+    });
     assert_eq!(progress(&mut member), [(Work::Receiving, all, Some(all))]);
     assert_eq!(member.node.applier().expect("it runs").applied(), LogIndex(4));
 }
 
 /// The offsets at which a follower wants parts, since the last call.
 fn wanted(member: &mut Member<Kv>) -> Vec<u64> {
-    let offset = |message: Message| if let Body::SnapshotAck { offset, .. } = message.body { Some(offset) } else { None };
+    let offset = |message: Message| {
+        if let Body::SnapshotAck { offset, .. } = message.body { Some(offset) } else { None }
+    };
     member.sent.drain(..).filter_map(offset).collect()
 }
 
@@ -367,7 +459,10 @@ fn parts_need_not_wait_for_the_disk() {
     member.sent.clear();
     let mut parts = (0..).step_by(10).zip(GOLDEN.chunks(10));
     let send = |member: &mut Member<Kv>, (offset, bytes)| {
-        member.input(Input::Message { from: NodeId(2), message: part(LogId::new(1, 4), all, offset, bytes) });
+        member.input(Input::Message {
+            from: NodeId(2),
+            message: part(LogId::new(1, 4), all, offset, bytes),
+        });
     };
     parts.by_ref().take(7).for_each(|next| send(&mut member, next));
     assert_eq!(wanted(&mut member), [10, 20], "three parts wait, so the others get no answer");
@@ -381,10 +476,16 @@ fn parts_need_not_wait_for_the_disk() {
         member.disk_works();
     }
     assert_eq!(member.node.applier().expect("it runs").applied(), LogIndex(4));
-    assert!(member.sent.iter().any(|message| matches!(message.body, Body::Appended { matched: LogIndex(4) })));
+    assert!(
+        member
+            .sent
+            .iter()
+            .any(|message| matches!(message.body, Body::Appended { matched: LogIndex(4) }))
+    );
 }
 
-/// The last parts before a restart may not be durable, so they are sent again. The whole file is then read from the disk.
+/// The last parts before a restart may not be durable, so they are sent again. The whole file is
+/// then read from the disk.
 #[test]
 fn a_transfer_goes_on_after_a_restart() {
     let (all, last) = (GOLDEN.len() as u64, LogId::new(1, 4));
@@ -392,7 +493,8 @@ fn a_transfer_goes_on_after_a_restart() {
     member.config.raft.limits.append_bytes_max = 10;
     member.restart();
     let send = |member: &mut Member<Kv>, offset: usize| {
-        let message = part(last, all, offset as u64, &GOLDEN[offset..GOLDEN.len().min(offset + 10)]);
+        let message =
+            part(last, all, offset as u64, &GOLDEN[offset..GOLDEN.len().min(offset + 10)]);
         member.input(Input::Message { from: NodeId(2), message });
         progress(member)
     };
@@ -401,7 +503,8 @@ fn a_transfer_goes_on_after_a_restart() {
     member.sent.clear();
     send(&mut member, 0);
     assert_eq!(wanted(&mut member), [40]);
-    let seen: Vec<_> = (40..GOLDEN.len()).step_by(10).flat_map(|offset| send(&mut member, offset)).collect();
+    let seen: Vec<_> =
+        (40..GOLDEN.len()).step_by(10).flat_map(|offset| send(&mut member, offset)).collect();
     assert!(seen.contains(&(Work::Restoring, 0, Some(all))));
     assert_eq!(member.node.applier().expect("it runs").applied(), LogIndex(4));
 }
@@ -430,7 +533,8 @@ fn parts_that_make_no_snapshot_change_nothing() {
     assert!(!member.observed.iter().any(|seen| matches!(seen, Observation::LogReplaced { .. })));
 }
 
-/// The leader has committed the entries without this member, so its snapshots get ahead of its own log.
+/// The leader has committed the entries without this member, so its snapshots get ahead of its own
+/// log.
 #[test]
 fn snapshots_that_piled_up_behind_a_slow_log_are_removed_when_it_is_durable() {
     let mut member = Member::new(1, 3, Kv::default());
@@ -438,11 +542,21 @@ fn snapshots_that_piled_up_behind_a_slow_log_are_removed_when_it_is_durable() {
     member.config.raft.log.segment_bytes = 2_048;
     member.files.clear();
     member.restart();
-    let command = Command::Session { session: SessionId(1), sequence: 1, first_outstanding: 1, command: [0; 3_000] }.encode();
+    let command = Command::Session {
+        session: SessionId(1),
+        sequence: 1,
+        first_outstanding: 1,
+        command: [0; 3_000],
+    }
+    .encode();
     for index in 1..=12 {
         let prev = if index == 1 { LogId::default() } else { LogId::new(1, index - 1) };
-        let entries = [Entry { id: LogId::new(1, index), payload: Payload::Command(command.clone()) }].into();
-        let message = Message { body: Body::Append { prev, entries, commit: LogIndex(index) }, ..part(prev, 0, 0, b"") };
+        let entries =
+            [Entry { id: LogId::new(1, index), payload: Payload::Command(command.clone()) }].into();
+        let message = Message {
+            body: Body::Append { prev, entries, commit: LogIndex(index) },
+            ..part(prev, 0, 0, b"")
+        };
         member.input(Input::Message { from: NodeId(2), message });
         member.ask(index, Request::Snapshot);
         member.disk_works_on_snapshots();
@@ -467,9 +581,13 @@ fn commands_that_a_snapshot_has_replaced_wait_no_more() {
     member.restart();
     member.node.apply_when_asked();
     let command = Payload::Command(Command::<Bytes>::Register.encode());
-    let entries = [1, 2, 3].map(|index| Entry { id: LogId::new(1, index), payload: command.clone() }).into();
+    let entries =
+        [1, 2, 3].map(|index| Entry { id: LogId::new(1, index), payload: command.clone() }).into();
     let snapshot = part(LogId::new(1, 4), GOLDEN.len() as u64, 0, GOLDEN);
-    let append = Message { body: Body::Append { prev: LogId::default(), entries, commit: LogIndex(3) }, ..snapshot.clone() };
+    let append = Message {
+        body: Body::Append { prev: LogId::default(), entries, commit: LogIndex(3) },
+        ..snapshot.clone()
+    };
     for (message, applied) in [(append, 0), (snapshot, 4)] {
         member.input(Input::Message { from: NodeId(2), message });
         member.disk_works();
@@ -490,9 +608,14 @@ fn an_older_node_that_is_no_member_stops_no_purge() {
 fn a_leaders_snapshot_takes_the_place_of_newer_damaged_ones() {
     let [last, middle, id] = [(1, 4), (5, 5), (5, 6)].map(|(term, index)| LogId::new(term, index));
     let all = of_three(GOLDEN, last);
-    let whole = Body::Snapshot { part: Box::new(SnapshotPart { last, file_bytes: all.len() as u64, offset: 0, bytes: all }) };
+    let whole = Body::Snapshot {
+        part: Box::new(SnapshotPart { last, file_bytes: all.len() as u64, offset: 0, bytes: all }),
+    };
     let send = |member: &mut Member<Kv>, body| {
-        member.input(Input::Message { from: NodeId(2), message: Message { body, ..part(last, 0, 0, b"") } });
+        member.input(Input::Message {
+            from: NodeId(2),
+            message: Message { body, ..part(last, 0, 0, b"") },
+        });
         member.disk_works();
     };
     let mut member = Member::new(1, 3, Kv::default());
@@ -501,7 +624,14 @@ fn a_leaders_snapshot_takes_the_place_of_newer_damaged_ones() {
     member.restart();
     send(&mut member, whole.clone());
     for (prev, id) in [(last, middle), (middle, id)] {
-        send(&mut member, Body::Append { prev, entries: [Entry { id, payload: Payload::Noop }].into(), commit: id.index });
+        send(
+            &mut member,
+            Body::Append {
+                prev,
+                entries: [Entry { id, payload: Payload::Noop }].into(),
+                commit: id.index,
+            },
+        );
         assert_eq!(member.answers(Request::Snapshot), Reply::SnapshotTaken { index: id.index });
     }
     for name in snapshots(&member) {
@@ -524,7 +654,8 @@ fn each_step_of_a_start_keeps_the_snapshot_that_covers_a_damaged_entry() {
     member.restart();
     member.lead();
     member.answers(Request::Snapshot);
-    let (_, log) = member.files.iter_mut().find(|(name, _)| name.0.ends_with(".log")).expect("a segment");
+    let (_, log) =
+        member.files.iter_mut().find(|(name, _)| name.0.ends_with(".log")).expect("a segment");
     let at = log.windows(3).position(|bytes| bytes == b"one").expect("the value");
     log[at] ^= 1;
     member.begin_restart();

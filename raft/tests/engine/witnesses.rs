@@ -53,7 +53,9 @@ fn a_witness_leads_until_a_replica_has_its_log() {
     write(&mut group, 0, 1, b"-one-");
     (group.is_down[0], group.is_down[1]) = (true, false);
     group.hears = |body| !matches!(body, Body::TakeOver {});
-    let leads = |group: &Group| matches!(group.members[WITNESS].node.core().expect("it runs").role(), Role::Leader(_));
+    let leads = |group: &Group| {
+        matches!(group.members[WITNESS].node.core().expect("it runs").role(), Role::Leader(_))
+    };
     for _ in 0..99 {
         if !leads(&group) {
             group.tick();
@@ -68,7 +70,8 @@ fn a_witness_leads_until_a_replica_has_its_log() {
     assert_eq!(group.told(1), b"-one--two-");
 }
 
-/// It may have the last entries, so it can still be elected. It has no state nevertheless, and its snapshots help nobody.
+/// It may have the last entries, so it can still be elected. It has no state nevertheless, and its
+/// snapshots help nobody.
 #[test]
 fn a_witness_that_finds_its_removal_leads_like_any_witness() {
     let mut group = with_witness();
@@ -101,11 +104,19 @@ fn a_witness_keeps_no_state_and_names_the_leader() {
     let applied = group.members[0].node.applier().expect("it runs").applied();
     assert_eq!(here(&group), (true, Vec::new(), applied));
     let leader = Some(NodeId(1));
-    for request in [Request::LocalQuery { query: b"?"[..].into() }, command(SessionId(2), 2, b"-two-")] {
-        assert_eq!(answer(&mut group, WITNESS, request), Reply::Refused(Refused::NotLeader { leader }));
+    for request in
+        [Request::LocalQuery { query: b"?"[..].into() }, command(SessionId(2), 2, b"-two-")]
+    {
+        assert_eq!(
+            answer(&mut group, WITNESS, request),
+            Reply::Refused(Refused::NotLeader { leader })
+        );
     }
     let order = Request::HandOver { to: Some(NodeId(4)), within_ns: 1_000_000_000 };
-    assert_eq!(answer(&mut group, 0, order), Reply::NotHandedOver(HandoverError::Witness(NodeId(4))));
+    assert_eq!(
+        answer(&mut group, 0, order),
+        Reply::NotHandedOver(HandoverError::Witness(NodeId(4)))
+    );
     group.restart(WITNESS);
     write(&mut group, 0, 3, b"-three-");
     (0..9).for_each(|_| group.tick());
@@ -116,7 +127,10 @@ fn a_witness_keeps_no_state_and_names_the_leader() {
 #[test]
 fn a_witness_needs_an_empty_folder_to_become_a_replica() {
     let mut group = with_witness();
-    assert!(matches!(answer(&mut group, 0, Request::Change(Change::default().without(NodeId(4)))), Reply::Changed { .. }));
+    assert!(matches!(
+        answer(&mut group, 0, Request::Change(Change::default().without(NodeId(4)))),
+        Reply::Changed { .. }
+    ));
     group.members[0].ask(9, Request::Change(Change::default().voter(NodeId(4))));
     for _ in 0..9 {
         group.deliver();
@@ -139,11 +153,15 @@ fn a_witness_that_returns_as_a_replica_keeps_its_new_state() {
     assert_eq!(group.leader(99), Some(0));
     group.is_down[1] = false;
     (0..9).for_each(|_| group.tick());
-    assert!(matches!(answer(&mut group, 0, Request::Change(Change::default().without(NodeId(4)))), Reply::Changed { .. }));
+    assert!(matches!(
+        answer(&mut group, 0, Request::Change(Change::default().without(NodeId(4)))),
+        Reply::Changed { .. }
+    ));
     group.is_down[WITNESS] = true;
     group.members[0].ask(9, Request::Change(Change::default().voter(NodeId(4))));
     group.deliver();
-    let members = |group: &Group| group.members[0].node.core().expect("it runs").membership().clone();
+    let members =
+        |group: &Group| group.members[0].node.core().expect("it runs").membership().clone();
     group.members[WITNESS].config.raft.me.incarnation = members(&group).incarnation(NodeId(4));
     group.members[WITNESS].files.clear();
     group.restart(WITNESS);
@@ -162,7 +180,9 @@ fn reads_at_a_replica_do_not_use_up_the_term_of_a_witness() {
     write(&mut group, 0, 1, b"-one-");
     (group.is_down[0], group.is_down[1]) = (true, false);
     group.hears = |body| !matches!(body, Body::TakeOver {});
-    let leads = |group: &Group| matches!(group.members[WITNESS].node.core().expect("it runs").role(), Role::Leader(_));
+    let leads = |group: &Group| {
+        matches!(group.members[WITNESS].node.core().expect("it runs").role(), Role::Leader(_))
+    };
     for _ in 0..99 {
         if !leads(&group) {
             group.tick();
@@ -208,7 +228,9 @@ fn a_witness_asks_another_replica_if_one_does_not_take_over() {
     group.wake(WITNESS);
     assert!(matches!(core(&group, WITNESS).role(), Role::Leader(_)));
     group.hears = ALL;
-    group.loses = |message| message.envelope.to.node == NodeId(1) && matches!(message.body, Body::TakeOver {});
+    group.loses = |message| {
+        message.envelope.to.node == NodeId(1) && matches!(message.body, Body::TakeOver {})
+    };
     for _ in 0..4 {
         if matches!(core(&group, WITNESS).role(), Role::Leader(_)) {
             group.wake(WITNESS);
@@ -265,7 +287,10 @@ fn five() -> Group {
     group.lead(0);
     answer(&mut group, 0, Request::Register);
     group.join(4);
-    assert!(matches!(answer(&mut group, 0, Request::Change(Change::default().witness(NodeId(5)))), Reply::Changed { .. }));
+    assert!(matches!(
+        answer(&mut group, 0, Request::Change(Change::default().witness(NodeId(5)))),
+        Reply::Changed { .. }
+    ));
     group
 }
 
@@ -295,7 +320,12 @@ fn a_witness_tells_one_replica_at_a_time() {
         let now = witness.boot.now;
         for _ in 0..9 {
             group.members.iter_mut().for_each(|member| member.disk_works());
-            for message in group.members.iter_mut().flat_map(|member| member.sent.drain(..)).collect::<Vec<_>>() {
+            for message in group
+                .members
+                .iter_mut()
+                .flat_map(|member| member.sent.drain(..))
+                .collect::<Vec<_>>()
+            {
                 let (from, to) = (message.envelope.from.node, message.envelope.to.node);
                 ordered.extend(matches!(message.body, Body::TakeOver {}).then_some(to));
                 let member = &mut group.members[usize::try_from(to.0).expect("a few") - 1];

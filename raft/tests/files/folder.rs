@@ -1,6 +1,8 @@
-//! A server's folder on the real file system: opening, locking, counting boots, and a log that survives restarts.
+//! A server's folder on the real file system: opening, locking, counting boots, and a log that
+//! survives restarts.
 //!
-//! Not here: single operations (`sim/tests/library/disk_conformance` compares them with the simulated disk).
+//! Not here: single operations (`sim/tests/library/disk_conformance` compares them with the
+//! simulated disk).
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -19,7 +21,9 @@ use squall_raft::store::names::reserve_name;
 use squall_raft::store::snapshot::{draft_name, part_name};
 use squall_raft::store::wal::Wal;
 use squall_raft::store::{Identity, Options, Recovered, StoreEvent};
-use squall_raft::types::{BootNumber, ClusterId, Incarnation, IoId, LogId, LogIndex, NodeId, Peer, Term};
+use squall_raft::types::{
+    BootNumber, ClusterId, Incarnation, IoId, LogId, LogIndex, NodeId, Peer, Term,
+};
 
 use crate::draws::Draws;
 
@@ -45,7 +49,9 @@ fn refusal(path: &Path) -> (OpenError, String) {
 }
 
 pub fn names(folder: &Path) -> Vec<String> {
-    let entries = fs::read_dir(folder).expect("a folder").map(|entry| entry.expect("it can be listed").file_name());
+    let entries = fs::read_dir(folder)
+        .expect("a folder")
+        .map(|entry| entry.expect("it can be listed").file_name());
     let mut names: Vec<String> = entries.map(|name| name.to_string_lossy().into_owned()).collect();
     names.sort();
     names
@@ -59,16 +65,22 @@ fn a_missing_folder_is_made_and_boots_are_counted() {
         assert_eq!(boot, BootNumber(expected));
         assert_eq!(names(&path), ["boot", "lock", "log"]);
         assert_eq!(names(&path.join("log")), [""; 0]);
-        assert!(fs::read_to_string(path.join("boot")).unwrap().starts_with(&format!("squall boot {expected} crc32c ")));
+        assert!(
+            fs::read_to_string(path.join("boot"))
+                .unwrap()
+                .starts_with(&format!("squall boot {expected} crc32c "))
+        );
         assert!(files.last_failure().is_none());
     }
 }
 
-/// The first start renames the empty log and back. A later start must not, because a crash in between would hide the entries.
+/// The first start renames the empty log and back. A later start must not, because a crash in
+/// between would hide the entries.
 #[test]
 fn only_the_first_start_moves_the_log_aside() {
     let path = fresh("aside");
-    // A start that was killed between the renames leaves this folder. A start that renames the log removes it.
+    // A start that was killed between the renames leaves this folder. A start that renames the log
+    // removes it.
     let aside = path.join("log.new");
     for (boot, stays) in [(1, false), (2, true)] {
         fs::create_dir_all(&aside).expect("a folder of tests");
@@ -77,7 +89,8 @@ fn only_the_first_start_moves_the_log_aside() {
     }
 }
 
-/// After a kill between the renames, the next start would make a new log beside the link, on the wrong volume.
+/// After a kill between the renames, the next start would make a new log beside the link, on the
+/// wrong volume.
 #[test]
 fn a_link_to_the_log_is_never_moved_aside() {
     let path = fresh("linked-log");
@@ -95,7 +108,10 @@ fn a_folder_in_use_is_refused_and_its_boot_not_counted() {
     for _ in 0..2 {
         let (error, text) = refusal(&path);
         assert!(matches!(error, OpenError::Locked { path: found } if found == path.join("lock")));
-        assert!(text.starts_with(path.to_str().unwrap()) && text.contains("locked by a running server"), "{text}");
+        assert!(
+            text.starts_with(path.to_str().unwrap()) && text.contains("locked by a running server"),
+            "{text}"
+        );
     }
     // A link to the folder leads to the same lock.
     let link = path.with_file_name("link");
@@ -118,7 +134,9 @@ fn a_file_in_the_place_of_a_folder_is_named_and_left() {
     let path = path.with_file_name("other");
     fs::create_dir(&path).unwrap();
     fs::write(path.join("log"), "precious").unwrap();
-    assert!(matches!(refusal(&path).0, OpenError::NotAFolder { path: found, .. } if found == path.join("log")));
+    assert!(matches!(
+        refusal(&path).0, OpenError::NotAFolder { path: found, .. } if found == path.join("log")
+    ));
     assert_eq!(fs::read(path.join("log")).unwrap(), b"precious");
     let (_, text) = refusal(Path::new("/dev/null"));
     assert_eq!(text, "/dev/null: found what is neither file nor folder, expected a folder");
@@ -130,20 +148,34 @@ fn a_folder_that_cannot_be_made_is_named_with_the_cause() {
     let path = if cfg!(target_os = "linux") { "/sys/kernel/squall" } else { "/dev/squall" };
     let (error, text) = refusal(Path::new(path));
     assert!(matches!(error, OpenError::Failed(_)));
-    assert!(text.starts_with(&format!("{path}: cannot be made: ")) && text.contains("(os error "), "{text}");
+    assert!(
+        text.starts_with(&format!("{path}: cannot be made: ")) && text.contains("(os error "),
+        "{text}"
+    );
 }
 
-/// A folder blocks the place of each file that must be written. So the write fails for the superuser too.
+/// A folder blocks the place of each file that must be written. So the write fails for the
+/// superuser too.
 #[test]
 fn what_cannot_be_written_is_named_with_the_cause() {
-    for (blocked, doing) in
-        [("lock", "opened for writing"), ("boot", "read"), ("boot.new", "written"), ("log/probe.new", "written")]
-    {
+    for (blocked, doing) in [
+        ("lock", "opened for writing"),
+        ("boot", "read"),
+        ("boot.new", "written"),
+        ("log/probe.new", "written"),
+    ] {
         let path = fresh(&format!("blocked-{}", blocked.replace('/', "-")));
         fs::create_dir_all(path.join(blocked)).unwrap();
         let (error, text) = refusal(&path);
-        assert!(matches!(&error, OpenError::Failed(failure) if failure.path == path.join(blocked) && failure.doing == doing));
-        assert!(text.starts_with(&format!("{}: cannot be {doing}: ", path.join(blocked).display())), "{text}");
+        assert!(matches!(
+            &error,
+            OpenError::Failed(failure)
+                if failure.path == path.join(blocked) && failure.doing == doing
+        ));
+        assert!(
+            text.starts_with(&format!("{}: cannot be {doing}: ", path.join(blocked).display())),
+            "{text}"
+        );
         assert!(path.join(blocked).is_dir());
     }
 }
@@ -157,11 +189,22 @@ fn a_damaged_boot_file_is_refused_and_kept() {
     let mut rotten = good.clone();
     rotten[12] = b'9';
     let longer = [&good[..], b"\n"].concat();
-    for bad in [b"", &good[..7], &rotten, &longer, &[0; 31], &[0xff; 4096], b"squall boot 4294967296 crc32c 00000000\n"] {
+    for bad in [
+        b"",
+        &good[..7],
+        &rotten,
+        &longer,
+        &[0; 31],
+        &[0xff; 4096],
+        b"squall boot 4294967296 crc32c 00000000\n",
+    ] {
         fs::write(&file, bad).unwrap();
         let (error, text) = refusal(&path);
         assert!(matches!(error, OpenError::BootDamaged { path: found, .. } if found == file));
-        assert!(text.contains("expected `squall boot <number> crc32c <checksum>`") && text.len() < 500, "{text}");
+        assert!(
+            text.contains("expected `squall boot <number> crc32c <checksum>`") && text.len() < 500,
+            "{text}"
+        );
         assert_eq!(fs::read(&file).unwrap(), bad, "nothing is repaired by guessing");
     }
     fs::write(&file, good).unwrap();
@@ -177,7 +220,12 @@ fn a_log_without_its_boot_number_is_refused() {
     fs::remove_file(path.join("boot")).unwrap();
     let (error, text) = refusal(&path);
     assert!(matches!(error, OpenError::BootMissing { .. }));
-    assert!(text.ends_with("boot: found no boot number beside a log that holds `wal`, expected both or neither"), "{text}");
+    assert!(
+        text.ends_with(
+            "boot: found no boot number beside a log that holds `wal`, expected both or neither"
+        ),
+        "{text}"
+    );
     assert_eq!(names(&path.join("log")), ["wal"]);
 }
 
@@ -186,7 +234,11 @@ fn the_largest_boot_number_is_the_last() {
     let path = fresh("exhausted");
     drop(open(&path));
     let text = format!("squall boot {}", u32::MAX - 1);
-    fs::write(path.join("boot"), format!("{text} crc32c {:08x}\n", crc32c::crc32c(text.as_bytes()))).unwrap();
+    fs::write(
+        path.join("boot"),
+        format!("{text} crc32c {:08x}\n", crc32c::crc32c(text.as_bytes())),
+    )
+    .unwrap();
     assert_eq!(open(&path).0, BootNumber(u32::MAX));
     for _ in 0..2 {
         let (error, text) = refusal(&path);
@@ -200,10 +252,17 @@ fn what_a_killed_start_left_is_cleared_away() {
     let path = fresh("killed");
     fs::create_dir_all(path.join("log")).unwrap();
     fs::write(path.join("lock"), "").unwrap();
-    fs::write(path.join("boot.new"), "squall boot 9 and much more that is longer than the file will be").unwrap();
+    fs::write(
+        path.join("boot.new"),
+        "squall boot 9 and much more that is longer than the file will be",
+    )
+    .unwrap();
     fs::write(path.join("log/probe.new"), "").unwrap();
     assert_eq!(open(&path).0, BootNumber(1));
-    assert_eq!((names(&path), names(&path.join("log"))), (["boot", "lock", "log"].map(String::from).to_vec(), vec![]));
+    assert_eq!(
+        (names(&path), names(&path.join("log"))),
+        (["boot", "lock", "log"].map(String::from).to_vec(), vec![])
+    );
     assert_eq!(open(&path).0, BootNumber(2));
 }
 
@@ -229,7 +288,10 @@ fn after_a_failed_sync_none_succeeds() {
     let write = DiskOp::Write { file: full.clone(), offset: 0, bytes: "abc".into() };
     assert_eq!(files.execute(&write), Err(DiskError::NoSpace));
     let failure = files.last_failure().unwrap().to_string();
-    let expected = format!("{}: cannot be written: No space left on device (os error 28)", path.join("log/full").display());
+    let expected = format!(
+        "{}: cannot be written: No space left on device (os error 28)",
+        path.join("log/full").display()
+    );
     assert_eq!(failure, expected);
     files.execute(&DiskOp::Create { file: other.clone() }).unwrap();
     files.execute(&DiskOp::Sync { file: other.clone() }).unwrap();
@@ -238,7 +300,10 @@ fn after_a_failed_sync_none_succeeds() {
     assert_eq!(files.execute(&DiskOp::SyncDir), Err(DiskError::Io));
     assert!(files.last_failure().unwrap().to_string().contains("a sync failed before"));
     // Reads still work.
-    assert_eq!(files.execute(&DiskOp::Read { file: other, offset: 0, len: 9 }), Ok(DiskReply::Bytes(Bytes::new())));
+    assert_eq!(
+        files.execute(&DiskOp::Read { file: other, offset: 0, len: 9 }),
+        Ok(DiskReply::Bytes(Bytes::new()))
+    );
 }
 
 /// The node continues after a snapshot or a repair has failed.
@@ -262,8 +327,13 @@ fn a_long_durable_write_is_all_there_and_at_its_place() {
     let (_, mut files) = open(&path);
     let [file, full] = ["file", "full"].map(FileName::from);
     files.execute(&DiskOp::Create { file: file.clone() }).unwrap();
-    let bytes: Bytes = (0..9_500_000_u32).map(|at| at.to_le_bytes()[0] ^ at.to_le_bytes()[2]).collect();
-    let write = |file: &FileName, offset| DiskOp::WriteSync { file: file.clone(), offset, bytes: bytes.clone() };
+    let bytes: Bytes =
+        (0..9_500_000_u32).map(|at| at.to_le_bytes()[0] ^ at.to_le_bytes()[2]).collect();
+    let write = |file: &FileName, offset| DiskOp::WriteSync {
+        file: file.clone(),
+        offset,
+        bytes: bytes.clone(),
+    };
     assert_eq!(files.execute(&write(&file, 77)), Ok(DiskReply::Done));
     let read = DiskOp::Read { file: file.clone(), offset: 0, len: 10_000_000 };
     let Ok(DiskReply::Bytes(found)) = files.execute(&read) else { panic!("not read") };
@@ -271,7 +341,11 @@ fn a_long_durable_write_is_all_there_and_at_its_place() {
     assert!(found[77..] == bytes[..]);
     let end = u64::try_from(i64::MAX).unwrap();
     assert_eq!(files.execute(&write(&file, end - 9_000_000)), Err(DiskError::NoSpace));
-    assert_eq!(fs::metadata(path.join("log/file")).unwrap().len(), found.len() as u64, "nothing of what does not fit");
+    assert_eq!(
+        fs::metadata(path.join("log/file")).unwrap().len(),
+        found.len() as u64,
+        "nothing of what does not fit"
+    );
     symlink("/dev/full", path.join("log/full")).unwrap();
     assert_eq!(files.execute(&write(&full, 0)), Err(DiskError::NoSpace));
 }
@@ -287,12 +361,24 @@ fn what_is_no_file_is_listed_and_not_touched() {
     let folder = FileName::from("folder");
     assert_eq!(files.execute(&DiskOp::Create { file: folder.clone() }), Err(DiskError::Exists));
     assert_eq!(files.execute(&DiskOp::Remove { file: folder.clone() }), Err(DiskError::Io));
-    assert_eq!(files.execute(&DiskOp::Read { file: folder, offset: 0, len: 1 }), Err(DiskError::Io));
+    assert_eq!(
+        files.execute(&DiskOp::Read { file: folder, offset: 0, len: 1 }),
+        Err(DiskError::Io)
+    );
     let failure = files.last_failure().unwrap().to_string();
-    assert!(failure.ends_with("log/folder: cannot be read: Is a directory (os error 21)"), "{failure}");
+    assert!(
+        failure.ends_with("log/folder: cannot be read: Is a directory (os error 21)"),
+        "{failure}"
+    );
     let beside = FileName::from("../beside");
     assert_eq!(files.execute(&DiskOp::Create { file: beside }), Err(DiskError::Io));
-    assert!(files.last_failure().unwrap().to_string().ends_with("log/../beside: cannot be created: invalid filename"));
+    assert!(
+        files
+            .last_failure()
+            .unwrap()
+            .to_string()
+            .ends_with("log/../beside: cannot be created: invalid filename")
+    );
     assert_eq!(names(&path.join("log")), ["dangling", "folder"]);
     assert_eq!(names(&path), ["boot", "lock", "log"]);
 }
@@ -304,20 +390,26 @@ fn files_that_need_not_be_open_are_closed() {
     let path = fresh("many");
     let (_, mut files) = open(&path);
     let log = path.join("log");
-    let names: Vec<FileName> = (0..200).map(|number| FileName::from(&*format!("segment-{number}"))).collect();
+    let names: Vec<FileName> =
+        (0..200).map(|number| FileName::from(&*format!("segment-{number}"))).collect();
     for file in &names {
         files.execute(&DiskOp::Create { file: file.clone() }).unwrap();
         let bytes = Bytes::copy_from_slice(file.0.as_bytes());
         files.execute(&DiskOp::WriteSync { file: file.clone(), offset: 0, bytes }).unwrap();
     }
     let open_files = || {
-        let links = fs::read_dir("/proc/self/fd").unwrap().filter_map(|entry| fs::read_link(entry.ok()?.path()).ok());
+        let links = fs::read_dir("/proc/self/fd")
+            .unwrap()
+            .filter_map(|entry| fs::read_link(entry.ok()?.path()).ok());
         links.filter(|link| link.starts_with(&log) && *link != log).count()
     };
     assert!((1..40).contains(&open_files()), "{}", open_files());
     for file in &names {
         let read = DiskOp::Read { file: file.clone(), offset: 0, len: 99 };
-        assert_eq!(files.execute(&read), Ok(DiskReply::Bytes(Bytes::copy_from_slice(file.0.as_bytes()))));
+        assert_eq!(
+            files.execute(&read),
+            Ok(DiskReply::Bytes(Bytes::copy_from_slice(file.0.as_bytes())))
+        );
     }
     assert!((1..40).contains(&open_files()), "{}", open_files());
 }
@@ -328,8 +420,11 @@ fn files_of_an_earlier_boot_are_renamed_over_open_ones() {
     let path = fresh("renamed");
     let (_, mut files) = open(&path);
     let [new, old] = ["new", "old"].map(FileName::from);
-    let write =
-        |file: &FileName| DiskOp::Write { file: file.clone(), offset: 0, bytes: Bytes::copy_from_slice(file.0.as_bytes()) };
+    let write = |file: &FileName| DiskOp::Write {
+        file: file.clone(),
+        offset: 0,
+        bytes: Bytes::copy_from_slice(file.0.as_bytes()),
+    };
     for file in [&new, &old] {
         files.execute(&DiskOp::Create { file: file.clone() }).unwrap();
         files.execute(&write(file)).unwrap();
@@ -425,7 +520,9 @@ fn a_write_that_was_torn_is_wiped_out_and_what_was_synced_stays() {
     let synced = [entry(1, 5000), entry(2, 5000)];
     let id = store.start([append(&synced)]);
     assert_eq!(store.run(), StoreEvent::Durable(id));
-    let Ok(DiskReply::Files(list)) = store.files.execute(&DiskOp::List) else { panic!("not listed") };
+    let Ok(DiskReply::Files(list)) = store.files.execute(&DiskOp::List) else {
+        panic!("not listed")
+    };
     let [(file, _)] = &list[..] else { panic!("found {list:?}, expected one segment") };
     let segment = path.join("log").join(&*file.0);
     let end = fs::read(&segment).unwrap().iter().rposition(|byte| *byte != 0).unwrap() + 1;
@@ -444,11 +541,12 @@ fn a_write_that_was_torn_is_wiped_out_and_what_was_synced_stays() {
     assert!(fs::read(&segment).unwrap() == torn);
 }
 
-/// Writes of many lengths, durable or not, aligned or not, overlapping or after the end. They take different ways to the disk, but a
-/// read must always return the latest bytes.
+/// Writes of many lengths, durable or not, aligned or not, overlapping or after the end. They take
+/// different ways to the disk, but a read must always return the latest bytes.
 #[test]
 fn whatever_is_written_is_read_as_it_was_written_last() {
-    const LENGTHS: [usize; 9] = [1, 512, 65_535, 65_536, 70_144, 100_000, 2 << 20, (2 << 20) + 512, 9 << 20];
+    const LENGTHS: [usize; 9] =
+        [1, 512, 65_535, 65_536, 70_144, 100_000, 2 << 20, (2 << 20) + 512, 9 << 20];
     for reserves in [false, true] {
         let (_, mut files) = open(&fresh(if reserves { "ways-reserved" } else { "ways" }));
         let file = FileName::from("one");
@@ -460,16 +558,28 @@ fn whatever_is_written_is_read_as_it_was_written_last() {
         let mut expected = vec![0; if reserves { 12 << 20 } else { 0 }];
         let mut draws = Draws(77);
         for round in 0..120_u32 {
-            let bytes = Bytes::from(vec![round.to_le_bytes()[0] + 1; LENGTHS[draws.below(LENGTHS.len())]]);
+            let bytes =
+                Bytes::from(vec![round.to_le_bytes()[0] + 1; LENGTHS[draws.below(LENGTHS.len())]]);
             let at = draws.below(6_000) * 512 + [0, 0, 0, 7][draws.below(4)];
             let (file, offset) = (file.clone(), at as u64);
             expected.resize(expected.len().max(at + bytes.len()), 0);
             expected[at..at + bytes.len()].copy_from_slice(&bytes);
             let is_durable = draws.below(4) > 0;
-            execute(if is_durable { DiskOp::WriteSync { file, offset, bytes } } else { DiskOp::Write { file, offset, bytes } });
+            execute(if is_durable {
+                DiskOp::WriteSync { file, offset, bytes }
+            } else {
+                DiskOp::Write { file, offset, bytes }
+            });
             if round % 10 == 9 {
-                let read = execute(DiskOp::Read { file: "one".into(), offset: 0, len: expected.len() as u64 });
-                assert!(matches!(read, DiskReply::Bytes(found) if found == expected), "round {round}");
+                let read = execute(DiskOp::Read {
+                    file: "one".into(),
+                    offset: 0,
+                    len: expected.len() as u64,
+                });
+                assert!(
+                    matches!(read, DiskReply::Bytes(found) if found == expected),
+                    "round {round}"
+                );
             }
         }
     }
@@ -487,7 +597,8 @@ fn a_dropped_folder_is_free_although_other_threads_start_processes() {
                 assert!(Command::new("true").status().is_ok_and(|status| status.success()));
             }
         });
-        let opened: Result<Vec<_>, _> = (0..300).map(|_| Folder::open(&path).map(|folder| folder.boot)).collect();
+        let opened: Result<Vec<_>, _> =
+            (0..300).map(|_| Folder::open(&path).map(|folder| folder.boot)).collect();
         running.store(false, Ordering::Relaxed);
         assert_eq!(opened.map(|boots| boots.len()).map_err(|error| error.to_string()), Ok(300));
     });

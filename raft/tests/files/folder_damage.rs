@@ -1,4 +1,5 @@
-//! A log of several segments on the real file system, with a file replaced by something that is not a file.
+//! A log of several segments on the real file system, with a file replaced by something that is not
+//! a file.
 //!
 //! Not here: changed bytes in a file (`store/folders`, on a disk in memory).
 
@@ -38,7 +39,11 @@ impl Store {
     fn boot(path: &Path) -> (Self, StoreEvent) {
         let Folder { boot, files } = Folder::open(path).expect("a folder that nobody uses");
         let mut out = Vec::new();
-        let options = Options { segment_bytes: 2048, initialize: boot == BootNumber(1), ..Options::new(Identity::default()) };
+        let options = Options {
+            segment_bytes: 2048,
+            initialize: boot == BootNumber(1),
+            ..Options::new(Identity::default())
+        };
         let wal = Wal::boot(options, boot, &mut out);
         let mut store = Self { boot, files, wal, out };
         let event = store.run();
@@ -63,7 +68,10 @@ fn written(test: &str) -> (PathBuf, Vec<String>) {
     let (mut store, event) = Store::boot(&path);
     assert!(matches!(event, StoreEvent::Recovered(_)), "{event:?}");
     for index in 1..=6 {
-        let entry = Entry { id: LogId::new(1, index), payload: Payload::Command(Bytes::from(vec![7; 500])) };
+        let entry = Entry {
+            id: LogId::new(1, index),
+            payload: Payload::Command(Bytes::from(vec![7; 500])),
+        };
         let id = IoId { boot: store.boot, seq: index };
         store.wal.persist(id, Persist::Append([entry].into()));
         store.wal.flush(&mut store.out);
@@ -75,7 +83,9 @@ fn written(test: &str) -> (PathBuf, Vec<String>) {
 }
 
 fn names(folder: &Path) -> Vec<String> {
-    let entries = fs::read_dir(folder).expect("a folder").map(|entry| entry.expect("it can be listed").file_name());
+    let entries = fs::read_dir(folder)
+        .expect("a folder")
+        .map(|entry| entry.expect("it can be listed").file_name());
     let mut names: Vec<String> = entries.map(|name| name.to_string_lossy().into_owned()).collect();
     names.sort();
     names
@@ -103,9 +113,17 @@ fn what_is_no_file_in_the_place_of_a_segment_is_refused_by_its_name() {
                 "link to a folder" => symlink("..", &place).unwrap(),
                 _ => symlink("/dev/zero", &place).unwrap(),
             }
-            let expected = StoreError::Damaged { file: name.as_str().into(), offset: 0, fault: Fault::FileHeader };
+            let expected = StoreError::Damaged {
+                file: name.as_str().into(),
+                offset: 0,
+                fault: Fault::FileHeader,
+            };
             assert_eq!(refusal(&path).0, expected, "{kind}");
-            if kind == "folder" { fs::remove_dir(&place).unwrap() } else { fs::remove_file(&place).unwrap() }
+            if kind == "folder" {
+                fs::remove_dir(&place).unwrap()
+            } else {
+                fs::remove_file(&place).unwrap()
+            }
         }
         fs::rename(&aside, &place).unwrap();
     }
@@ -118,7 +136,10 @@ fn a_folder_that_cannot_be_removed_stops_the_boot_and_is_named() {
     let unfinished = path.join("log").join(segments[0].replace(".log", ".new"));
     fs::create_dir(&unfinished).unwrap();
     let (error, store) = refusal(&path);
-    assert!(matches!(error, StoreError::Disk { doing: "putting the folder in order", .. }), "{error}");
+    assert!(
+        matches!(error, StoreError::Disk { doing: "putting the folder in order", .. }),
+        "{error}"
+    );
     let failure = store.files.last_failure().expect("it failed").to_string();
     assert!(failure.contains(".new: cannot be removed: "), "{failure}");
 }

@@ -1,5 +1,5 @@
-//! A log folder that contains foreign files, as on a volume of its own or after somebody has browsed it. The store leaves them
-//! alone.
+//! A log folder that contains foreign files, as on a volume of its own or after somebody has
+//! browsed it. The store leaves them alone.
 //!
 //! Not here: the rules for names (`store/names.rs`).
 
@@ -48,10 +48,15 @@ fn what_others_leave_beside_a_log_is_left_alone() {
     fs::create_dir_all(log.join("lost+found")).unwrap();
     for round in 0..3 {
         let event = boot(&path);
-        assert!(matches!(&event, StoreEvent::Recovered(found) if found.segments == 1), "{round}: {event:?}");
+        assert!(
+            matches!(&event, StoreEvent::Recovered(found) if found.segments == 1),
+            "{round}: {event:?}"
+        );
         assert_eq!(dry_run(&path), Ok(()));
-        let segment = names(&log).into_iter().find(|name| name.starts_with("wal-")).expect("a segment");
-        for name in [".DS_Store", "Thumbs.db", &format!("._{segment}"), &format!(".{segment}.swp")] {
+        let segment =
+            names(&log).into_iter().find(|name| name.starts_with("wal-")).expect("a segment");
+        for name in [".DS_Store", "Thumbs.db", &format!("._{segment}"), &format!(".{segment}.swp")]
+        {
             fs::write(log.join(name), "precious").unwrap();
         }
         fs::create_dir_all(log.join(".Trash-0/files")).unwrap();
@@ -66,21 +71,26 @@ fn what_may_be_a_part_of_the_log_is_refused_by_all() {
     let log = path.join("log");
     assert!(matches!(boot(&path), StoreEvent::Recovered(_)));
     let segment = names(&log).remove(0);
-    for name in ["notes-2.txt", &format!("{segment}.bak"), &format!("Copy of {segment}"), "snapshot-1.snap"] {
+    for name in
+        ["notes-2.txt", &format!("{segment}.bak"), &format!("Copy of {segment}"), "snapshot-1.snap"]
+    {
         fs::write(log.join(name), "").unwrap();
         let expected = StoreError::UnknownFile { file: name.into() };
         assert_eq!(boot(&path), StoreEvent::Failed(expected.clone()));
         assert_eq!(dry_run(&path), Err(expected));
         fs::remove_file(log.join(name)).unwrap();
     }
-    // The log's only segment is hidden under another name. The store must not create a second log beside it.
+    // The log's only segment is hidden under another name. The store must not create a second log
+    // beside it.
     let hidden = format!(".{segment}.Xa9bQz");
     fs::rename(log.join(&segment), log.join(&hidden)).unwrap();
     let expected = StoreError::UnknownFile { file: hidden.as_str().into() };
     assert_eq!(boot(&path), StoreEvent::Failed(expected.clone()));
     assert_eq!(dry_run(&path), Err(expected));
     fs::remove_file(path.join("boot")).unwrap();
-    assert!(matches!(Folder::open(&path), Err(OpenError::BootMissing { log, .. }) if log == hidden));
+    assert!(
+        matches!(Folder::open(&path), Err(OpenError::BootMissing { log, .. }) if log == hidden)
+    );
 }
 
 /// A killed start leaves this file. The next start removes it before it reads the folder.

@@ -1,10 +1,14 @@
 //! A process appends to its log and is killed with SIGKILL, again and again, in one folder.
 //!
-//! Everything that the process reported to its parent must be in the log that the next process finds. Beyond that, the log may
-//! hold at most the one batch that was being written. Each batch follows from the previous one, so the parent can compute the
-//! next state.
+//! Everything that the process reported to its parent must be in the log that the next process
+//! finds. Beyond that, the log may hold at most the one batch that was being written. Each batch
+//! follows from the previous one, so the parent can compute the next state.
 //! Not here: power losses, which also lose unsynced data (`crash_images`).
-#![expect(clippy::disallowed_types, clippy::disallowed_methods, reason = "real processes, on the clock on the wall")]
+#![expect(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    reason = "real processes, on the clock on the wall"
+)]
 
 use std::fs;
 use std::io::{BufRead as _, BufReader, Lines, Write as _};
@@ -106,7 +110,11 @@ impl Store {
         match store.run()? {
             StoreEvent::Recovered(recovered) => {
                 let purged = recovered.purged.index.0;
-                store.at = At { term: recovered.hard_state.term.0, last: recovered.log.last().index.0, purged };
+                store.at = At {
+                    term: recovered.hard_state.term.0,
+                    last: recovered.log.last().index.0,
+                    purged,
+                };
                 Ok((store, recovered))
             }
             other => Err(format!("found {other:?}, expected a recovered log")),
@@ -132,9 +140,13 @@ impl Store {
     fn advance(&mut self, tells_too_early: bool, mut tell: impl FnMut(At)) -> Result<(), String> {
         let (kept, next) = (self.at.kept(), self.at.next());
         let hard_state = HardState { term: Term(next.term), vote: Some(NodeId(next.term % 3 + 1)) };
-        let entries: Vec<Entry> = (kept + 1..=next.last).map(|index| entry(next.term, index)).collect();
-        for what in [Persist::HardState(hard_state), Persist::Truncate { last: LogIndex(kept) }, Persist::Append(entries.into())]
-        {
+        let entries: Vec<Entry> =
+            (kept + 1..=next.last).map(|index| entry(next.term, index)).collect();
+        for what in [
+            Persist::HardState(hard_state),
+            Persist::Truncate { last: LogIndex(kept) },
+            Persist::Append(entries.into()),
+        ] {
             let id = self.id();
             self.wal.persist(id, what);
         }
@@ -163,14 +175,17 @@ impl Store {
     }
 }
 
-/// Not a test of its own, but the code of the child process: this program with a folder in its environment.
+/// Not a test of its own, but the code of the child process: this program with a folder in its
+/// environment.
 #[test]
 fn child() {
     let Some(folder) = std::env::var_os(FOLDER) else { return };
     let too_early = std::env::var_os(TOO_EARLY).is_some();
     let began = Instant::now();
     let mut out = std::io::stdout().lock();
-    let mut tell = |line: &str| writeln!(out, "{line}").and_then(|()| out.flush()).expect("the parent listens");
+    let mut tell = |line: &str| {
+        writeln!(out, "{line}").and_then(|()| out.flush()).expect("the parent listens")
+    };
     let mut store = match Store::boot(Path::new(&folder)) {
         Ok((store, _)) => store,
         Err(error) => return tell(&format!("refused {error}")),
@@ -193,8 +208,12 @@ impl Running {
         if too_early {
             command.env(TOO_EARLY, "yes");
         }
-        // With one test thread and without `--quiet`, the name of the test would begin the line of the first report.
-        command.args(["kill::child", "--exact", "--nocapture", "--quiet"]).env(FOLDER, folder).stdout(Stdio::piped());
+        // With one test thread and without `--quiet`, the name of the test would begin the line of
+        // the first report.
+        command
+            .args(["kill::child", "--exact", "--nocapture", "--quiet"])
+            .env(FOLDER, folder)
+            .stdout(Stdio::piped());
         let mut child = command.spawn().expect("this program can be started");
         let lines = BufReader::new(child.stdout.take().expect("it is piped")).lines();
         Self { child, lines }
@@ -230,7 +249,11 @@ fn check(recovered: &Recovered, at: At) -> Result<(), String> {
         }
     }
     let last = if recovered.log.is_empty() { at.term } else { recovered.log.last().term.0 };
-    if last == at.term { Ok(()) } else { Err(format!("found the hard state of batch {}, and the entries of {last}", at.term)) }
+    if last == at.term {
+        Ok(())
+    } else {
+        Err(format!("found the hard state of batch {}, and the entries of {last}", at.term))
+    }
 }
 
 /// Numbers that differ between kills. The moments that they hit depend on the machine.
@@ -281,10 +304,14 @@ fn kill_again_and_again(folder: &Path, kills: usize, too_early: bool) -> Result<
         let told = killed(folder, number, too_early, found.at)?;
         found.amid_boot += usize::from(told.is_none());
         let at = told.unwrap_or(found.at);
-        let (store, recovered) = Store::boot(folder).map_err(|error| format!("kill {number} behind {at:?}: {error}"))?;
+        let (store, recovered) =
+            Store::boot(folder).map_err(|error| format!("kill {number} behind {at:?}: {error}"))?;
         let allowed = [at, at.purged(), at.next()];
         if !allowed.contains(&store.at) {
-            return Err(format!("kill {number}: recovered {:?}, expected one of {allowed:?}", store.at));
+            return Err(format!(
+                "kill {number}: recovered {:?}, expected one of {allowed:?}",
+                store.at
+            ));
         }
         check(&recovered, store.at).map_err(|error| format!("kill {number}: {error}"))?;
         found.unacknowledged += usize::from(store.at != at);
@@ -295,15 +322,16 @@ fn kill_again_and_again(folder: &Path, kills: usize, too_early: bool) -> Result<
 
 #[test]
 fn what_a_killed_process_acknowledged_is_found_by_the_next() {
-    let found = kill_again_and_again(&fresh("kill-loop"), KILLS, false).unwrap_or_else(|error| panic!("{error}"));
+    let found = kill_again_and_again(&fresh("kill-loop"), KILLS, false)
+        .unwrap_or_else(|error| panic!("{error}"));
     println!("{KILLS} kills: {found:?}");
     assert!(found.at.term > 500 && found.at.purged > 0, "{found:?}");
 }
 
 #[test]
 fn what_is_acknowledged_too_early_is_noticed() {
-    let error =
-        kill_again_and_again(&fresh("kill-too-early"), KILLS_TOO_EARLY_MAX, true).expect_err("a child that promises too much");
+    let error = kill_again_and_again(&fresh("kill-too-early"), KILLS_TOO_EARLY_MAX, true)
+        .expect_err("a child that promises too much");
     assert!(error.contains(": recovered At"), "{error}");
 }
 
@@ -317,7 +345,10 @@ fn two_processes_in_one_folder_are_one_too_many() {
     let named = fs::canonicalize(&folder).expect("a folder").join("lock").display().to_string();
     assert!(here.to_string().contains(&named), "{here}");
     let refused = Running::start(&folder, false).told().expect("the second one says why it ends");
-    assert!(refused.contains(&named) && refused.contains("locked by a running server"), "{refused}");
+    assert!(
+        refused.contains(&named) && refused.contains("locked by a running server"),
+        "{refused}"
+    );
     first.kill();
     assert!(Store::boot(&folder).is_ok(), "the lock ends with the process");
 }

@@ -45,7 +45,11 @@ fn a_tool_refuses_what_a_start_refuses_and_in_its_words() {
         }
         let before = fs::metadata(&path).unwrap().modified().unwrap();
         let said: Vec<_> = place.obstacles().iter().map(ToString::to_string).collect();
-        assert_eq!(fs::metadata(&path).unwrap().modified().unwrap(), before, "{name}: a look changed something");
+        assert_eq!(
+            fs::metadata(&path).unwrap().modified().unwrap(),
+            before,
+            "{name}: a look changed something"
+        );
         assert_eq!(said, [Folder::open(&path).unwrap_err().to_string()], "{name}, {instead:?}");
     }
 }
@@ -56,5 +60,8 @@ fn the_next_start_takes_the_number_behind_the_one_that_was_set() {
     fs::remove_file(path.join("boot")).unwrap();
     let place = Place::find(&path).unwrap();
     place.set_last_boot(&place.lock().unwrap(), squall_raft::types::BootNumber(77)).unwrap();
-    assert_eq!((place.last_boot().unwrap().unwrap().0, Folder::open(&path).unwrap().boot.0), (77, 78));
+    assert_eq!(
+        (place.last_boot().unwrap().unwrap().0, Folder::open(&path).unwrap().boot.0),
+        (77, 78)
+    );
 }

@@ -24,7 +24,10 @@ fn a_path_that_is_no_folder_is_refused() {
     let path = fresh("place-file");
     assert!(matches!(Place::find(&path), Err(OpenError::Failed(_))));
     fs::write(&path, "").expect("the name is still free");
-    assert!(matches!(Place::find(&path), Err(OpenError::NotAFolder { path: named, found: "a file" }) if named == path));
+    assert!(matches!(
+        Place::find(&path),
+        Err(OpenError::NotAFolder { path: named, found: "a file" }) if named == path
+    ));
 }
 
 #[test]
@@ -32,7 +35,12 @@ fn any_one_of_its_parts_marks_a_servers_folder() {
     for part in ["lock", "boot", "log"] {
         let path = fresh("place-part");
         fs::create_dir(&path).expect("a folder");
-        if part == "log" { fs::create_dir(path.join(part)) } else { fs::write(path.join(part), "") }.expect("a part");
+        if part == "log" {
+            fs::create_dir(path.join(part))
+        } else {
+            fs::write(path.join(part), "")
+        }
+        .expect("a part");
         assert_eq!(find(&path), of_server(&path), "{part}");
         assert_eq!(names(&path), [part]);
     }
@@ -60,7 +68,8 @@ fn a_copy_of_a_log_has_no_server() {
 fn a_log_leads_to_its_server_through_links() {
     let path = fresh("place-link");
     drop(Folder::open(&path).expect("a new folder"));
-    let (log, link, volume) = (path.join("log"), path.with_file_name("link"), path.with_file_name("volume"));
+    let (log, link, volume) =
+        (path.join("log"), path.with_file_name("link"), path.with_file_name("volume"));
     symlink(&log, &link).expect("a link to the log");
     assert_eq!(find(&link), of_server(&path));
     fs::rename(&log, &volume).expect("the log moves");

@@ -47,7 +47,11 @@ impl Measurement for CpuTime {
 
 struct Nanoseconds;
 
-#[expect(clippy::float_arithmetic, clippy::cast_precision_loss, reason = "criterion's statistics are in floats")]
+#[expect(
+    clippy::float_arithmetic,
+    clippy::cast_precision_loss,
+    reason = "criterion's statistics are in floats"
+)]
 impl ValueFormatter for Nanoseconds {
     fn scale_values(&self, typical: f64, values: &mut [f64]) -> &'static str {
         let (divisor, unit) = match typical {
@@ -60,7 +64,12 @@ impl ValueFormatter for Nanoseconds {
         unit
     }
 
-    fn scale_throughputs(&self, _typical: f64, throughput: &Throughput, values: &mut [f64]) -> &'static str {
+    fn scale_throughputs(
+        &self,
+        _typical: f64,
+        throughput: &Throughput,
+        values: &mut [f64],
+    ) -> &'static str {
         let (Throughput::Elements(amount) | Throughput::Bytes(amount)) = *throughput else {
             return "?";
         };
@@ -89,7 +98,11 @@ impl Samples {
                     amount += work();
                 }
                 let elapsed_ns = (cpu_ns() - began_ns).max(1);
-                self.by_name.borrow_mut().entry(name.to_owned()).or_default().push((amount, elapsed_ns));
+                self.by_name
+                    .borrow_mut()
+                    .entry(name.to_owned())
+                    .or_default()
+                    .push((amount, elapsed_ns));
                 elapsed_ns
             });
         });
@@ -98,7 +111,9 @@ impl Samples {
     /// The median of `scale * amount / elapsed`; `None` if the row was not run.
     pub fn median_rate(&self, name: &str, scale: u64) -> Option<u64> {
         let by_name = self.by_name.borrow();
-        let rate = |(amount, elapsed_ns): &(u64, u64)| u128::from(*amount) * u128::from(scale) / u128::from(*elapsed_ns);
+        let rate = |(amount, elapsed_ns): &(u64, u64)| {
+            u128::from(*amount) * u128::from(scale) / u128::from(*elapsed_ns)
+        };
         let mut rates: Vec<u128> = by_name.get(name)?.iter().map(rate).collect();
         rates.sort_unstable();
         u64::try_from(*rates.get(rates.len() / 2)?).ok()

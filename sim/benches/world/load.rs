@@ -1,11 +1,13 @@
 //! The load of the rows: five Raft nodes with a proposer at the leader, and complete runs.
 //!
-//! The proposer is *open-loop*: it sends one request per virtual millisecond, without waiting for earlier ones.
+//! The proposer is *open-loop*: it sends one request per virtual millisecond, without waiting for
+//! earlier ones.
 //!
 //! It is a client of the world. It holds a session, so each command is admitted exactly once,
 //! is applied, and is answered over a link. These costs are included here.
 //!
-//! The clients of a `Run`, with timers for each attempt and histories, are measured by the row *runs*.
+//! The clients of a `Run`, with timers for each attempt and histories, are measured by the row
+//! *runs*.
 
 use std::sync::Arc;
 
@@ -35,11 +37,12 @@ pub const PERIOD_NS: u64 = 1_000_000;
 
 const CLIENT: ClientId = ClientId(0);
 
-/// The latency of syncs and the heartbeat interval of all rows, and the engine's default log settings.
-pub const WEATHER: &str =
-    r#"disk: (fsync: "1ms"), engine: (heartbeat: "50ms", segment_bytes: 67_108_864, zero_ahead_bytes: 2_097_152),"#;
+/// The latency of syncs and the heartbeat interval of all rows, and the engine's default log
+/// settings.
+pub const WEATHER: &str = r#"disk: (fsync: "1ms"), engine: (heartbeat: "50ms", segment_bytes: 67_108_864, zero_ahead_bytes: 2_097_152),"#;
 /// The network of the loaded rows.
-pub const LOSSY: &str = r#"network: (latency: ("1ms", "10ms"), loss_ppm: 20_000, duplicate_ppm: 20_000),"#;
+pub const LOSSY: &str =
+    r#"network: (latency: ("1ms", "10ms"), loss_ppm: 20_000, duplicate_ppm: 20_000),"#;
 /// The network of the idle row.
 pub const CALM: &str = r#"network: (latency: ("1ms", "10ms")),"#;
 
@@ -87,8 +90,13 @@ impl<A: Arena<Raft>> Cluster<A> {
             let raft = settings::engine(plan, id).unwrap_or_else(|error| panic!("{error}"));
             (NodeId(id), NodeConfig { raft, machine: Kv::default() })
         };
-        let weather = squall_sim::world::Settings { client_links: LinkWeather::calm(0, 0), clients: 1, ..settings::world(plan) };
-        let mut arena = A::new(Entropy::new(plan.seed), (1..=plan.nodes).map(node).collect(), weather);
+        let weather = squall_sim::world::Settings {
+            client_links: LinkWeather::calm(0, 0),
+            clients: 1,
+            ..settings::world(plan)
+        };
+        let mut arena =
+            A::new(Entropy::new(plan.seed), (1..=plan.nodes).map(node).collect(), weather);
         for id in 1..=plan.nodes {
             arena.start(NodeId(id), observer);
         }
@@ -101,7 +109,9 @@ impl<A: Arena<Raft>> Cluster<A> {
     }
 
     fn each_core<R>(&self, look: fn(&Core) -> Option<R>) -> impl Iterator<Item = R> {
-        self.arena.node_ids().filter_map(move |node| self.arena.with_process(node, |process| process.core().and_then(look))?)
+        self.arena.node_ids().filter_map(move |node| {
+            self.arena.with_process(node, |process| process.core().and_then(look))?
+        })
     }
 
     /// Proposes one command per period until this virtual time.
@@ -130,7 +140,12 @@ impl<A: Arena<Raft>> Cluster<A> {
             Some(session) => {
                 self.sequence += 1;
                 let (sequence, first_outstanding) = (self.sequence, self.answered + 1);
-                Request::Command { session, sequence, first_outstanding, command: command(sequence) }
+                Request::Command {
+                    session,
+                    sequence,
+                    first_outstanding,
+                    command: command(sequence),
+                }
             }
         };
         self.arena.request(CLIENT, RequestHandle(self.sequence), self.leader, request, observer);
@@ -145,7 +160,9 @@ impl<A: Arena<Raft>> Cluster<A> {
     }
 
     fn find_leader(&mut self) {
-        let leads = |core: &Core| matches!(core.role(), Role::Leader(_)).then(|| (core.hard_state().term, core.leader()));
+        let leads = |core: &Core| {
+            matches!(core.role(), Role::Leader(_)).then(|| (core.hard_state().term, core.leader()))
+        };
         if let Some((_, Some(leader))) = self.each_core(leads).max_by_key(|(term, _)| *term) {
             self.leader = leader;
         }
@@ -166,7 +183,8 @@ pub fn checkers(plan: &Plan) -> Judge {
     Judge::new(plan, Watch { checks: true, disks: true, triggers: false, commands: false })
 }
 
-/// Checks that no checker found a violation, because measurements of a broken engine are meaningless.
+/// Checks that no checker found a violation, because measurements of a broken engine are
+/// meaningless.
 ///
 /// # Panics
 /// If there is a violation.
@@ -174,11 +192,13 @@ pub fn assert_clean(judge: &Judge) {
     assert!(judge.violation().is_none(), "{:?}", judge.violation());
 }
 
-/// Eleven clients with at most ten writes per second each. A client that waits for a lost answer falls behind.
+/// Eleven clients with at most ten writes per second each. A client that waits for a lost answer
+/// falls behind.
 pub const WRITES: &str = r#"clients: [Kv(count: 11, keys: 5, load: Rate(per_second: 10), value_bytes: 16,
     mix: (get: 0, put: 1, append: 0, cas: 0, delete: 0))],"#;
 /// The same clients with the default mix, in which two fifths of the operations are reads.
-pub const MIXED: &str = r#"clients: [Kv(count: 11, keys: 5, load: Rate(per_second: 10), value_bytes: 16)],"#;
+pub const MIXED: &str =
+    r#"clients: [Kv(count: 11, keys: 5, load: Rate(per_second: 10), value_bytes: 16)],"#;
 /// The least virtual time of a run, including the liveness phase at its end.
 const RUN_NS: u64 = 10_000_000_000;
 
@@ -187,17 +207,27 @@ pub fn run_of(network: &str, clients: &str) -> Scenario {
     scenario(&format!(r#"safety: "8800ms", {network} {clients}"#))
 }
 
-/// One complete run in an arena: drawing the plan, building the nodes, the safety phase, the liveness phase, and the final
-/// checks.
+/// One complete run in an arena: drawing the plan, building the nodes, the safety phase, the
+/// liveness phase, and the final checks.
 ///
 /// # Panics
 /// If the run fails, or does less work than its row requires.
 pub fn run_once<A: Arena<Raft>>(scenario: &Scenario, seed: u64, checks: bool) -> Outcome {
     let options = Options { checks, ..Options::default() };
-    let run = Run::<_, A>::with_engine(Arc::new(plan(scenario, seed)), KvSubject, options, |_, _| {}, &mut ());
+    let run = Run::<_, A>::with_engine(
+        Arc::new(plan(scenario, seed)),
+        KvSubject,
+        options,
+        |_, _| {},
+        &mut (),
+    );
     let outcome = run.unwrap_or_else(|error| panic!("{error}")).finish(&mut ());
     assert!(outcome.violation.is_none(), "seed {seed}: {:?}", outcome.violation);
     assert!(outcome.operations > 800, "seed {seed}: {} operations", outcome.operations);
-    assert!(outcome.virtual_ns >= RUN_NS, "seed {seed}: {} virtual nanoseconds", outcome.virtual_ns);
+    assert!(
+        outcome.virtual_ns >= RUN_NS,
+        "seed {seed}: {} virtual nanoseconds",
+        outcome.virtual_ns
+    );
     outcome
 }

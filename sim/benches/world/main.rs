@@ -1,6 +1,7 @@
 //! The CPU time of a simulated world: `cargo bench -p squall-sim`.
 //!
-//! Not here: ratios to peers in the same process. Read next: `load`, which describes the load; `rows`; `report`.
+//! Not here: ratios to peers in the same process. Read next: `load`, which describes the load;
+//! `rows`; `report`.
 
 mod cpu;
 mod load;

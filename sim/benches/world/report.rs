@@ -22,21 +22,31 @@ pub fn print(samples: &Samples) {
     println!("\n{:<24}{:<10}{:>12}", "row", "checkers", "figure");
     for row in &ROWS {
         for checks in [false, true] {
-            let Some(figure) = samples.median_rate(&name(row.name, checks), row.scale) else { continue };
+            let Some(figure) = samples.median_rate(&name(row.name, checks), row.scale) else {
+                continue;
+            };
             let on = if checks { "on" } else { "off" };
             println!("{:<24}{on:<10}{figure:>12}  {}", row.name, row.unit);
         }
     }
     let (messages, commits) = messages_per_commit();
-    println!("messages per commit, loaded: {} ({messages} for {commits})", decimal(messages, commits));
+    println!(
+        "messages per commit, loaded: {} ({messages} for {commits})",
+        decimal(messages, commits)
+    );
     println!("operations per run of 10 virtual seconds: {}", operations_per_run());
     for what in ["world_clone", "run_clone"] {
-        let Some((short, long)) = samples.median_ns(&format!("{what}/1000")).zip(samples.median_ns(&format!("{what}/100000")))
+        let Some((short, long)) = samples
+            .median_ns(&format!("{what}/1000"))
+            .zip(samples.median_ns(&format!("{what}/100000")))
         else {
             continue;
         };
         let ratio = decimal(long, short);
-        println!("{what} and drop: {short} ns at 10^3 entries, {long} ns at 10^5: ratio {ratio} (at most 2)");
+        println!(
+            "{what} and drop: {short} ns at 10^3 entries, {long} ns at 10^5: ratio {ratio} (at \
+             most 2)"
+        );
     }
 }
 

@@ -1,6 +1,7 @@
 //! The rows: loaded, idle and runs, each without and with checkers. Also the row of clones.
 //!
-//! Sending fewer messages would only look like speed. So the number of messages per commit and per idle second is checked.
+//! Sending fewer messages would only look like speed. So the number of messages per commit and per
+//! idle second is checked.
 //! Read next: `load`, `report`.
 
 use std::sync::Arc;
@@ -12,7 +13,8 @@ use squall_sim::world::{Observer, World};
 
 use super::cpu::{Bencher, Samples};
 use super::load::{
-    CALM, Cluster, LOSSY, MIXED, PERIOD_NS, Raft, WRITES, assert_clean, checkers, plan, run_of, run_once, scenario,
+    CALM, Cluster, LOSSY, MIXED, PERIOD_NS, Raft, WRITES, assert_clean, checkers, plan, run_of,
+    run_once, scenario,
 };
 
 const SECOND_NS: u64 = 1_000_000_000;
@@ -20,9 +22,11 @@ const SECOND_NS: u64 = 1_000_000_000;
 const LOADED_NS: u64 = 10 * SECOND_NS;
 /// The virtual time of one idle iteration.
 const IDLE_NS: u64 = 100 * SECOND_NS;
-/// The least number of messages per commit: an append to each of four followers, and one more answer to complete a quorum.
+/// The least number of messages per commit: an append to each of four followers, and one more
+/// answer to complete a quorum.
 const MESSAGES_PER_COMMIT_MIN: u64 = 5;
-/// Four followers, 20 rounds per second, one message in each direction: 160, with a tolerance of about one round.
+/// Four followers, 20 rounds per second, one message in each direction: 160, with a tolerance of
+/// about one round.
 const MESSAGES_PER_IDLE_SECOND: std::ops::RangeInclusive<u64> = 155..=165;
 
 /// The name of a measurement, from its row and whether checkers run.
@@ -57,8 +61,15 @@ fn load_once(plan: &squall_sim::plan::Plan, observer: &mut impl Observer<Raft>) 
     let mut cluster = Cluster::<World<Raft>>::boot(plan, observer);
     cluster.propose_until(LOADED_NS, observer);
     let (commits, messages) = (cluster.commits(), cluster.arena.counters().messages);
-    assert!(commits > LOADED_NS / PERIOD_NS * 8 / 10, "seed {}: {commits} commits: most proposals must get through", plan.seed);
-    assert!(messages >= commits * MESSAGES_PER_COMMIT_MIN, "{messages} messages for {commits} commits");
+    assert!(
+        commits > LOADED_NS / PERIOD_NS * 8 / 10,
+        "seed {}: {commits} commits: most proposals must get through",
+        plan.seed
+    );
+    assert!(
+        messages >= commits * MESSAGES_PER_COMMIT_MIN,
+        "{messages} messages for {commits} commits"
+    );
     commits
 }
 
@@ -90,12 +101,16 @@ fn idle_once(mut cluster: Cluster, observer: &mut impl Observer<Raft>) -> u64 {
     let before = cluster.arena.counters().messages;
     cluster.idle_until(SECOND_NS + IDLE_NS, observer);
     let per_second = (cluster.arena.counters().messages - before) * SECOND_NS / IDLE_NS;
-    assert!(MESSAGES_PER_IDLE_SECOND.contains(&per_second), "{per_second} messages per virtual second");
+    assert!(
+        MESSAGES_PER_IDLE_SECOND.contains(&per_second),
+        "{per_second} messages per virtual second"
+    );
     IDLE_NS
 }
 
-/// Complete runs, each with another seed: drawing the plan, building the nodes, 10 virtual seconds with 100 operations each,
-/// and the final checks. The last 1.2 seconds are the liveness phase. Counts runs.
+/// Complete runs, each with another seed: drawing the plan, building the nodes, 10 virtual seconds
+/// with 100 operations each, and the final checks. The last 1.2 seconds are the liveness phase.
+/// Counts runs.
 pub fn runs(criterion: Bencher<'_>, samples: &Samples) {
     for (row, clients) in [("runs", WRITES), ("runs, two fifths reads", MIXED)] {
         let scenario = run_of(LOSSY, clients);
@@ -114,10 +129,12 @@ pub fn runs(criterion: Bencher<'_>, samples: &Samples) {
 pub fn operations_per_run() -> u64 {
     const RUNS: u64 = 20;
     let scenario = run_of(LOSSY, WRITES);
-    (1..=RUNS).map(|seed| run_once::<World<Raft>>(&scenario, seed, false).operations).sum::<u64>() / RUNS
+    (1..=RUNS).map(|seed| run_once::<World<Raft>>(&scenario, seed, false).operations).sum::<u64>()
+        / RUNS
 }
 
-/// Cloning and dropping a world, and a run with its checkers, with this many committed entries. Counts clones.
+/// Cloning and dropping a world, and a run with its checkers, with this many committed entries.
+/// Counts clones.
 pub fn clones(criterion: Bencher<'_>, samples: &Samples) {
     for commits in [1_000, 100_000] {
         let mut cluster = Cluster::<World<Raft>>::boot(&plan(&lossy(), 1), &mut ());
@@ -138,13 +155,17 @@ pub fn clones(criterion: Bencher<'_>, samples: &Samples) {
 }
 
 fn run_with(commits: u64) -> Run<KvSubject> {
-    let clients =
-        r#"clients: [Kv(count: 50, keys: 5, load: Rate(per_second: 40), mix: (get: 0, put: 1, append: 0, cas: 0, delete: 0))],"#;
+    let clients = r#"clients: [Kv(count: 50, keys: 5, load: Rate(per_second: 40), mix: (get: 0, put: 1, append: 0, cas: 0, delete: 0))],"#;
     let plan = plan(&scenario(&format!(r#"safety: "100s", {LOSSY} {clients}"#)), 1);
-    let mut run = Run::new(Arc::new(plan), KvSubject, Options::default(), &mut ()).unwrap_or_else(|error| panic!("{error}"));
+    let mut run = Run::new(Arc::new(plan), KvSubject, Options::default(), &mut ())
+        .unwrap_or_else(|error| panic!("{error}"));
     let committed = |run: &Run<KvSubject>| {
         let world = run.arena();
-        world.nodes().filter_map(|node| Some(world.process(node)?.core()?.commit_index().0)).max().unwrap_or(0)
+        world
+            .nodes()
+            .filter_map(|node| Some(world.process(node)?.core()?.commit_index().0))
+            .max()
+            .unwrap_or(0)
     };
     while committed(&run) < commits {
         assert!(!run.is_over(), "{} commits", committed(&run));

@@ -14,7 +14,8 @@ pub const RATE_PPM_MIN: u32 = 800_000;
 /// The fastest clock: 20 % fast.
 pub const RATE_PPM_MAX: u32 = 1_200_000;
 
-/// A clock with any start time and a slightly wrong rate. It may jump forward or stand still, but it never runs backwards.
+/// A clock with any start time and a slightly wrong rate. It may jump forward or stand still, but
+/// it never runs backwards.
 ///
 /// ```
 /// # use squall_core as squall_sim;
@@ -35,8 +36,8 @@ pub struct Clock {
 }
 
 impl Clock {
-    /// Creates a clock that shows `origin_ns` at the world time `now_ns`. The rate is clamped to its bounds, unless it is 0: then the
-    /// clock stands still.
+    /// Creates a clock that shows `origin_ns` at the world time `now_ns`. The rate is clamped to
+    /// its bounds, unless it is 0: then the clock stands still.
     #[must_use]
     pub fn new(now_ns: u64, origin_ns: u64, rate_ppm: u32) -> Self {
         let rate_ppm = if rate_ppm == 0 { 0 } else { rate_ppm.clamp(RATE_PPM_MIN, RATE_PPM_MAX) };
@@ -67,7 +68,8 @@ impl Clock {
         if self.rate_ppm == 0 {
             return if span_ns == 0 { self.world_ns } else { u64::MAX };
         }
-        let needed_ns = (u128::from(span_ns) * u128::from(RATE_PPM_TRUE)).div_ceil(u128::from(self.rate_ppm));
+        let needed_ns =
+            (u128::from(span_ns) * u128::from(RATE_PPM_TRUE)).div_ceil(u128::from(self.rate_ppm));
         self.world_ns.saturating_add(u64::try_from(needed_ns).unwrap_or(u64::MAX))
     }
 
@@ -81,7 +83,8 @@ impl Clock {
         *self = Self::new(now_ns, self.local(now_ns).0.saturating_add(by_ns), self.rate_ppm);
     }
 
-    /// The arguments with which [`Self::new`] creates the same clock: world time, local time and rate.
+    /// The arguments with which [`Self::new`] creates the same clock: world time, local time and
+    /// rate.
     #[cfg(madsim)]
     pub(crate) fn parts(&self) -> (u64, u64, u32) {
         (self.world_ns, self.local_ns, self.rate_ppm)

@@ -1,6 +1,7 @@
 //! Released names that nothing here uses any more. Each says what to use instead.
 //!
-//! They are found where they always were. Not here: the former words of scenario files, records and flags, which their readers know.
+//! They are found where they always were. Not here: the former words of scenario files, records and
+//! flags, which their readers know.
 
 use std::fmt;
 
@@ -49,7 +50,9 @@ impl Cluster {
         if let Observation::Recovered { term, .. } = *observation {
             self.came_up(node, term.0);
         }
-        if let Observation::TermAdopted { term } | Observation::RoleChanged { term, .. } = *observation {
+        if let Observation::TermAdopted { term } | Observation::RoleChanged { term, .. } =
+            *observation
+        {
             self.set_term(node, term.0);
         }
         if let Observation::RoleChanged { role, .. } = *observation {

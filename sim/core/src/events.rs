@@ -1,11 +1,13 @@
-//! The queue of future events: a priority queue of small keys, and slabs for the data that they refer to.
+//! The queue of future events: a priority queue of small keys, and slabs for the data that they
+//! refer to.
 //!
-//! Events are ordered by virtual time, drawn tie-break and sequence. The tie-break is drawn from the content of the
-//! event, so that events at the same instant keep their order when others are removed. The sequence decides only between
-//! equal draws.
+//! Events are ordered by virtual time, drawn tie-break and sequence. The tie-break is drawn from
+//! the content of the event, so that events at the same instant keep their order when others are
+//! removed. The sequence decides only between equal draws.
 //!
-//! Nearly all events are due within milliseconds. They are in a wheel of buckets. Most buckets hold at most one event, so a bit scan
-//! finds the next event without comparisons. All other events, mainly timers, are in a heap.
+//! Nearly all events are due within milliseconds. They are in a wheel of buckets. Most buckets hold
+//! at most one event, so a bit scan finds the next event without comparisons. All other events,
+//! mainly timers, are in a heap.
 //! Not here: the effects of events ([`crate::world`]).
 
 use std::cmp::Ordering;
@@ -27,7 +29,8 @@ pub(crate) enum What {
     Garbled(u32),
 }
 
-/// The id of a queued event. A node compares it with the ticket that it waits for, and so detects stale events.
+/// The id of a queued event. A node compares it with the ticket that it waits for, and so detects
+/// stale events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Ticket(u64);
 
@@ -80,8 +83,9 @@ const WORDS: usize = BUCKETS / WORD_BITS;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Queue {
-    /// Indexed by the due time's bits from `BUCKET_BITS` on, modulo the number of buckets. The events in a bucket are
-    /// unordered. A heap in each bucket would cost 5 % of a run and help only with bursts within one bucket.
+    /// Indexed by the due time's bits from `BUCKET_BITS` on, modulo the number of buckets. The
+    /// events in a bucket are unordered. A heap in each bucket would cost 5 % of a run and help
+    /// only with bursts within one bucket.
     buckets: Box<[Vec<Event>; BUCKETS]>,
     /// One bit per bucket: set if the bucket holds an event.
     filled: [u64; WORDS],
@@ -108,7 +112,8 @@ impl Default for Queue {
 }
 
 impl Queue {
-    /// Queues an event. Only the lowest 24 bits of `tie` count. The event must not be due before the last popped one.
+    /// Queues an event. Only the lowest 24 bits of `tie` count. The event must not be due before
+    /// the last popped one.
     #[inline]
     pub(crate) fn push(&mut self, at_ns: u64, tie: u64, what: What) -> Ticket {
         self.sequence += 1;
@@ -141,8 +146,11 @@ impl Queue {
     #[inline]
     pub(crate) fn pop(&mut self) -> Option<Event> {
         let mut bucket = self.first_filled();
-        if bucket.is_none_or(|bucket| self.far_at_ns >> BUCKET_BITS <= self.buckets[bucket][0].at_ns >> BUCKET_BITS) {
-            bucket = self.bring_near().or(bucket); // The heap may be empty: `far_at_ns` is then `u64::MAX`.
+        if bucket.is_none_or(|bucket| {
+            self.far_at_ns >> BUCKET_BITS <= self.buckets[bucket][0].at_ns >> BUCKET_BITS
+        }) {
+            // The heap may be empty: `far_at_ns` is then `u64::MAX`.
+            bucket = self.bring_near().or(bucket);
         }
         let bucket = bucket?;
         let events = &mut self.buckets[bucket];
@@ -154,7 +162,8 @@ impl Queue {
         Some(event)
     }
 
-    /// Moves the first far event into the wheel. No event in the wheel may be due in an earlier bucket.
+    /// Moves the first far event into the wheel. No event in the wheel may be due in an earlier
+    /// bucket.
     #[cold]
     fn bring_near(&mut self) -> Option<usize> {
         let Event { at_ns, order, what } = self.far.pop()?;
@@ -164,7 +173,10 @@ impl Queue {
     }
 
     pub(crate) fn next_at_ns(&self) -> Option<u64> {
-        let near = self.first_filled().map(|bucket| &self.buckets[bucket]).map(|events| events[earliest(events)].at_ns);
+        let near = self
+            .first_filled()
+            .map(|bucket| &self.buckets[bucket])
+            .map(|events| events[earliest(events)].at_ns);
         let far = self.far.peek().map(|event| event.at_ns);
         near.into_iter().chain(far).min()
     }
@@ -229,7 +241,8 @@ impl<T> Slab<T> {
         if let Some(slot) = self.free.pop() {
             let place = &mut self.slots[slot as usize];
             assert!(place.is_none());
-            std::mem::forget(place.replace(make())); // Skips the drop of the old value, which is always `None`.
+            // Skips the drop of the old value, which is always `None`.
+            std::mem::forget(place.replace(make()));
             return slot;
         }
         self.slots.push(Some(make()));
@@ -272,19 +285,39 @@ mod tests {
             queue.push(at_ns, tie, What::Timer(node));
         }
         let order: Vec<_> = std::iter::from_fn(|| queue.pop()).map(|event| event.what).collect();
-        assert_eq!(order, [4, 2, 3, 1, 0].map(What::Timer), "of a tie, only the lowest 24 bits count");
+        assert_eq!(
+            order,
+            [4, 2, 3, 1, 0].map(What::Timer),
+            "of a tie, only the lowest 24 bits count"
+        );
     }
 
     proptest! {
         #![proptest_config(squall_effort::cases(256))]
 
-        /// Compares the queue with a plain heap, for near and far events and for pauses that turn the wheel around.
+        /// Compares the queue with a plain heap, for near and far events and for pauses that turn
+        /// the wheel around.
         #[test]
-        fn equals_a_heap(steps in prop::collection::vec((prop_oneof![0u64..4, 0u64..100_000_000, 0u64..3_000_000_000], 0u64..3, any::<bool>()), 1..400)) {
+        fn equals_a_heap(
+            steps in prop::collection::vec(
+                (
+                    prop_oneof![0u64..4, 0u64..100_000_000, 0u64..3_000_000_000],
+                    0u64..3,
+                    any::<bool>()
+                ),
+                1..400
+            )
+        ) {
             let (mut queue, mut heap, mut now_ns) = (Queue::default(), BinaryHeap::new(), 0);
             for (delay_ns, tie, pop) in steps {
                 let Ticket(sequence) = queue.push(now_ns + delay_ns, tie, What::Timer(0));
-                heap.push(Event { at_ns: now_ns + delay_ns, order: (tie << SEQUENCE_BITS) | sequence, what: What::Timer(0) });
+                heap.push(
+                    Event {
+                        at_ns: now_ns + delay_ns,
+                        order: (tie << SEQUENCE_BITS) | sequence,
+                        what: What::Timer(0)
+                    }
+                );
                 prop_assert_eq!(queue.next_at_ns(), heap.peek().map(|event| event.at_ns));
                 if pop {
                     let event = queue.pop();

@@ -1,13 +1,15 @@
 //! The source of every random decision of a run: one 64-bit seed.
 //!
-//! There are two kinds of draws. *Streams* (ChaCha8) serve owners that draw in an order of their own: a client, a boot,
-//! the swarm. If the order can shift between two variants of a run, draws are *stateless*: `v1::mix` of a key and the
-//! subject of the draw. A removed fault or message then leaves every other draw unchanged.
+//! There are two kinds of draws. *Streams* (ChaCha8) serve owners that draw in an order of their
+//! own: a client, a boot, the swarm. If the order can shift between two variants of a run, draws
+//! are *stateless*: `v1::mix` of a key and the subject of the draw. A removed fault or message then
+//! leaves every other draw unchanged.
 //!
 //! This crate is an inner part of `squall-sim`, whose paths are the public ones.
 //! Not here: the decisions that use the draws. Read next: `v1`, which never changes.
 
-// Items are hidden only in the docs of this crate, so that `squall-sim` can show them and `missing_docs` still applies.
+// Items are hidden only in the docs of this crate, so that `squall-sim` can show them and
+// `missing_docs` still applies.
 #[cfg_attr(doc, doc(hidden))]
 pub mod v1;
 
@@ -59,7 +61,9 @@ impl Entropy {
     #[must_use]
     pub fn stream(self, owner: Owner, n: u64) -> Stream {
         let mut key = [0; 32];
-        for (slot, word) in key.chunks_exact_mut(8).zip([self.seed, owner as u64, n, 0x7371_7561_6c6c_0001]) {
+        for (slot, word) in
+            key.chunks_exact_mut(8).zip([self.seed, owner as u64, n, 0x7371_7561_6c6c_0001])
+        {
             slot.copy_from_slice(&word.to_le_bytes());
         }
         Stream { rng: ChaCha8Rng::from_seed(key) }

@@ -1,7 +1,7 @@
 //! The integer functions behind every stateless draw and every plan hash, version 1.
 //!
-//! Recorded seeds depend on every bit of them, so this code never changes. A different behaviour needs a new version
-//! beside this one. The golden values below detect any change.
+//! Recorded seeds depend on every bit of them, so this code never changes. A different behaviour
+//! needs a new version beside this one. The golden values below detect any change.
 
 use squall_raft::hash_encoding::Sink;
 
@@ -105,18 +105,21 @@ impl Fold {
 impl Sink for Fold {
     #[inline]
     fn u64(&mut self, value: u64) {
-        // The rotated old state is added, because a product of zero would otherwise erase all earlier input.
+        // The rotated old state is added, because a product of zero would otherwise erase all
+        // earlier input.
         self.state = fold(self.state ^ value, K0).wrapping_add(self.state.rotate_left(23)) ^ K1;
     }
 
     #[inline]
     fn bytes(&mut self, value: &[u8]) {
         self.u64(value.len() as u64);
-        // Disk writes are long. Each 32 bytes take two products, which the processor computes in parallel.
+        // Disk writes are long. Each 32 bytes take two products, which the processor computes in
+        // parallel.
         let mut blocks = value.chunks_exact(32);
         for block in &mut blocks {
             let [a, b, c, d] = [word(block, 0), word(block, 8), word(block, 16), word(block, 24)];
-            let product = fold(a ^ K0, b ^ self.state).wrapping_add(fold(c ^ K2, d ^ self.state.rotate_left(29)));
+            let product = fold(a ^ K0, b ^ self.state)
+                .wrapping_add(fold(c ^ K2, d ^ self.state.rotate_left(29)));
             self.state = product ^ K1;
         }
         let mut words = blocks.remainder().chunks_exact(8);
@@ -150,11 +153,18 @@ mod tests {
         fold.u64(1);
         fold.bytes(b"squall!!!");
         fold.bytes(b"every cluster floats in calm water; ours is built for the storm");
-        let values = [mix(1, 2, 3, 4, 5), mix(0, 0, 0, 0, 0), below(u64::MAX, 10), between(1 << 63, 5, 9), fold.value()];
+        let values = [
+            mix(1, 2, 3, 4, 5),
+            mix(0, 0, 0, 0, 0),
+            below(u64::MAX, 10),
+            between(1 << 63, 5, 9),
+            fold.value(),
+        ];
         assert_eq!(values, GOLDEN, "{values:#x?}");
     }
 
-    const GOLDEN: [u64; 5] = [0x678f_d798_0ce6_aa98, 0xc9c6_d2ab_4d5f_06c3, 9, 7, 0xee03_f098_e671_0dc4];
+    const GOLDEN: [u64; 5] =
+        [0x678f_d798_0ce6_aa98, 0xc9c6_d2ab_4d5f_06c3, 9, 7, 0xee03_f098_e671_0dc4];
 
     #[test]
     fn a_single_changed_word_changes_about_half_of_the_bits() {

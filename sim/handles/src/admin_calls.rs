@@ -1,4 +1,5 @@
-//! The admin requests that change no members. A machine carries each one out by a public call of its handle.
+//! The admin requests that change no members. A machine carries each one out by a public call of
+//! its handle.
 //!
 //! Not here: membership changes ([`crate::operator`]).
 

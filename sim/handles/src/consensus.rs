@@ -1,7 +1,9 @@
-//! Raft's checks for each cluster of a run, and the durability of promises. Violations name machines, and votes name members.
+//! Raft's checks for each cluster of a run, and the durability of promises. Violations name
+//! machines, and votes name members.
 //!
-//! A log may be in a store of the user's, so no shadow follows its bytes. Instead, each start must bring back all that the member has
-//! promised before. Not here: the rules themselves ([`crate::systems::raft`]).
+//! A log may be in a store of the user's, so no shadow follows its bytes. Instead, each start must
+//! bring back all that the member has promised before. Not here: the rules themselves
+//! ([`crate::systems::raft`]).
 
 use squall_checkers::raft::Observation as Seen;
 use squall_checkers::violation::{Evidence, Property, Violation};
@@ -29,7 +31,8 @@ struct Cluster {
     /// The id and the origin.
     name: (ClusterId, Option<u64>),
     raft: AnyRaft,
-    /// The end of the log that a restore or a revival has brought along. No member has appended those entries.
+    /// The end of the log that a restore or a revival has brought along. No member has appended
+    /// those entries.
     inherited: Option<u64>,
 }
 
@@ -47,11 +50,21 @@ struct Folder {
 
 impl Consensus {
     pub fn new(machines: u64) -> Self {
-        Self { clusters: Vec::new(), folders: (0..=machines).map(|_| None).collect(), changes: Changes::new(machines) }
+        Self {
+            clusters: Vec::new(),
+            folders: (0..=machines).map(|_| None).collect(),
+            changes: Changes::new(machines),
+        }
     }
 
     /// Judges a report. The seat does not reflect it yet.
-    pub fn reported(&mut self, at @ At { node, .. }: At, report: &Report, seat: &Seat, sight: &mut Sight) {
+    pub fn reported(
+        &mut self,
+        at @ At { node, .. }: At,
+        report: &Report,
+        seat: &Seat,
+        sight: &mut Sight,
+    ) {
         if let Report::Is { cluster, id, origin } = *report {
             return self.boots(at, (cluster, origin), id, sight);
         }
@@ -63,31 +76,47 @@ impl Consensus {
                 sight.found_by("promises", folder.observed(at, observation, seat, cluster, sight));
                 cluster.observed(at, observation, seat, sight);
             }
-            Report::Members(ref members, _) => sight.found_by("changes", self.changes.judge(at, Fact::Members(members), &())),
+            Report::Members(ref members, _) => {
+                sight.found_by("changes", self.changes.judge(at, Fact::Members(members), &()))
+            }
             Report::Voted { term, candidate } => {
-                (folder.term, folder.vote, folder.promised_at) = (folder.term.max(term), Some((term, candidate)), Some(at));
+                (folder.term, folder.vote, folder.promised_at) =
+                    (folder.term.max(term), Some((term, candidate)), Some(at));
                 cluster.see(at, &Seen::VoteSent { node, term, candidate: candidate.0 }, sight);
             }
             // The log that an earlier term's acknowledgement refers to may have been cut since.
             Report::Promised { term, index } if term == seat.term => {
-                (folder.term, folder.index, folder.promised_at) = (term, folder.index.max(index), Some(at));
+                (folder.term, folder.index, folder.promised_at) =
+                    (term, folder.index.max(index), Some(at));
             }
             _ => {}
         }
     }
 
     fn boots(&mut self, at: At, name: (ClusterId, Option<u64>), id: NodeId, sight: &mut Sight) {
-        let place = self.clusters.iter().position(|cluster| cluster.name == name).unwrap_or_else(|| {
-            self.clusters.push(Cluster { name, raft: AnyRaft::new(self.folders.len() as u64 - 1, false), inherited: None });
-            self.clusters.len() - 1
-        });
-        if let Some(folder) = self.folders[position(at.node)].as_ref().filter(|folder| folder.member != (place, id)) {
+        let place =
+            self.clusters.iter().position(|cluster| cluster.name == name).unwrap_or_else(|| {
+                self.clusters.push(Cluster {
+                    name,
+                    raft: AnyRaft::new(self.folders.len() as u64 - 1, false),
+                    inherited: None,
+                });
+                self.clusters.len() - 1
+            });
+        if let Some(folder) =
+            self.folders[position(at.node)].as_ref().filter(|folder| folder.member != (place, id))
+        {
             let ((cluster, _), before) = (self.clusters[folder.member.0].name, folder.member.1);
-            let found = format!("starts as member {id} of cluster {}, and its folder was that of {before} in {cluster}", name.0);
+            let found = format!(
+                "starts as member {id} of cluster {}, and its folder was that of {before} in \
+                 {cluster}",
+                name.0
+            );
             sight.found_by("promises", Some(folder.broken(at, &found)));
             self.vacate(at.node);
         }
-        self.folders[position(at.node)].get_or_insert(Folder { member: (place, id), ..Folder::default() });
+        self.folders[position(at.node)]
+            .get_or_insert(Folder { member: (place, id), ..Folder::default() });
     }
 
     /// Notes the end of a process. Returns whether its log had entries that it had not promised.
@@ -108,10 +137,17 @@ impl Consensus {
 impl Cluster {
     /// Returns whether any member ever had a log with this end.
     fn knows(&self, last: LogId, hash: u64) -> bool {
-        self.inherited.is_none_or(|inherited| last.index.0 <= inherited) || self.raft.checks.raft.has_seen(last.index.0, hash)
+        self.inherited.is_none_or(|inherited| last.index.0 <= inherited)
+            || self.raft.checks.raft.has_seen(last.index.0, hash)
     }
 
-    fn observed(&mut self, at @ At { node, .. }: At, observation: &Observation, seat: &Seat, sight: &mut Sight) {
+    fn observed(
+        &mut self,
+        at @ At { node, .. }: At,
+        observation: &Observation,
+        seat: &Seat,
+        sight: &mut Sight,
+    ) {
         let seen = match *observation {
             Observation::Recovered { term, vote, last, hash, .. } => {
                 let (term, vote, last_index) = (term.0, vote.map(|vote| vote.0), last.index.0);
@@ -124,24 +160,49 @@ impl Cluster {
             }
             // The checker takes an unknown log only at a start.
             Observation::LogReplaced { last, hash } if Some(last.index.0) <= self.inherited => {
-                Seen::Started { node, boot: 0, term: seat.term, vote: None, last_index: last.index.0, last_hash: hash }
+                Seen::Started {
+                    node,
+                    boot: 0,
+                    term: seat.term,
+                    vote: None,
+                    last_index: last.index.0,
+                    last_hash: hash,
+                }
             }
-            Observation::LogReplaced { last, hash } => Seen::Replace { node, index: last.index.0, hash },
+            Observation::LogReplaced { last, hash } => {
+                Seen::Replace { node, index: last.index.0, hash }
+            }
             Observation::TermAdopted { term } => Seen::Term { node, term: term.0 },
-            Observation::RoleChanged { term, role } => Seen::Role { node, term: term.0, role: role_of(role) },
-            Observation::Voted { term, candidate } => Seen::Vote { node, term: term.0, candidate: candidate.0 },
-            Observation::Appended { id, hash } => Seen::Append { node, index: id.index.0, term: id.term.0, hash },
-            Observation::Repaired { id, hash } => Seen::Repaired { node, index: id.index.0, term: id.term.0, hash },
+            Observation::RoleChanged { term, role } => {
+                Seen::Role { node, term: term.0, role: role_of(role) }
+            }
+            Observation::Voted { term, candidate } => {
+                Seen::Vote { node, term: term.0, candidate: candidate.0 }
+            }
+            Observation::Appended { id, hash } => {
+                Seen::Append { node, index: id.index.0, term: id.term.0, hash }
+            }
+            Observation::Repaired { id, hash } => {
+                Seen::Repaired { node, index: id.index.0, term: id.term.0, hash }
+            }
             Observation::Truncated { last, .. } => Seen::Truncate { node, last_index: last.0 },
-            Observation::Committed { term, index } => Seen::Commit { node, term: term.0, index: index.0 },
-            Observation::Applied { index, digest, .. } | Observation::Restored { index, digest } => {
+            Observation::Committed { term, index } => {
+                Seen::Commit { node, term: term.0, index: index.0 }
+            }
+            Observation::Applied { index, digest, .. }
+            | Observation::Restored { index, digest } => {
                 Seen::Apply { node, index: index.0, digest }
             }
             _ => return,
         };
         self.see(at, &seen, sight);
-        if let Observation::Applied { index, command: Some((session, sequence)), .. } = *observation {
-            self.see(at, &Seen::SessionApply { node, index: index.0, session: session.0, sequence }, sight);
+        if let Observation::Applied { index, command: Some((session, sequence)), .. } = *observation
+        {
+            self.see(
+                at,
+                &Seen::SessionApply { node, index: index.0, session: session.0, sequence },
+                sight,
+            );
         }
     }
 
@@ -164,19 +225,33 @@ impl Folder {
         match *observation {
             Observation::Truncated { last, .. } => self.index = self.index.min(last.0),
             Observation::LogReplaced { .. } => self.index = self.index.min(seat.commit),
-            Observation::RotFound { id } => return sight.disks.found_rot(at.node, at.ns, id.index.0).judge().err(),
-            Observation::StateLost { .. } => return sight.disks.gave_up(at.node, at.ns, "its state is lost").judge().err(),
+            Observation::RotFound { id } => {
+                return sight.disks.found_rot(at.node, at.ns, id.index.0).judge().err();
+            }
+            Observation::StateLost { .. } => {
+                return sight.disks.gave_up(at.node, at.ns, "its state is lost").judge().err();
+            }
             Observation::Recovered { term, vote, last, hash, .. } => {
                 let (index, raft) = (last.index.0, &cluster.raft);
-                // A leader's snapshot can be durable before the node reports it, and replaces a longer log that contradicts it.
-                let gave_way = index <= raft.checks.raft.last_committed() && raft.logs.contradicts(at.node, index, hash);
+                // A leader's snapshot can be durable before the node reports it, and replaces a
+                // longer log that contradicts it.
+                let gave_way = index <= raft.checks.raft.last_committed()
+                    && raft.logs.contradicts(at.node, index, hash);
                 let found = match self.vote {
-                    _ if term.0 < self.term => format!("starts in term {term}, and has promised term {}", self.term),
-                    Some((voted_in, candidate)) if voted_in == term.0 && vote != Some(candidate) => {
+                    _ if term.0 < self.term => {
+                        format!("starts in term {term}, and has promised term {}", self.term)
+                    }
+                    Some((voted_in, candidate))
+                        if voted_in == term.0 && vote != Some(candidate) =>
+                    {
                         format!("starts without its vote for member {candidate} in term {term}")
                     }
                     _ if index < self.index && !gave_way => {
-                        format!("starts with a log up to index {index}, and has promised it up to index {}", self.index)
+                        format!(
+                            "starts with a log up to index {index}, and has promised it up to \
+                             index {}",
+                            self.index
+                        )
                     }
                     _ if !cluster.knows(last, hash) && !damaged_disk(sight, at.node) => {
                         format!("starts with a log up to index {index} that no member has written")
@@ -194,8 +269,13 @@ impl Folder {
     }
 
     fn broken(&self, At { node, .. }: At, found: &str) -> Box<Violation> {
-        let promise =
-            |at: At| Evidence { event: at.event, at_ns: at.ns, node, what: format!("node {node} made its last promise") };
-        Violation::new(Property::AcknowledgedDurable, format!("node {node} {found}")).because(self.promised_at.map(promise))
+        let promise = |at: At| Evidence {
+            event: at.event,
+            at_ns: at.ns,
+            node,
+            what: format!("node {node} made its last promise"),
+        };
+        Violation::new(Property::AcknowledgedDurable, format!("node {node} {found}"))
+            .because(self.promised_at.map(promise))
     }
 }

@@ -1,6 +1,7 @@
 //! The part of a run that belongs to handles: its records, and the dispatch of the run's calls.
 //!
-//! Not here: the operator ([`crate::operator`]), and the demands on a healed cluster ([`super::demands`]).
+//! Not here: the operator ([`crate::operator`]), and the demands on a healed cluster
+//! ([`super::demands`]).
 
 use squall_raft::membership::Configuration;
 use squall_raft::types::NodeId;
@@ -42,12 +43,16 @@ impl Hooks<Handles> for HandleHooks {
         match notice {
             Notice::Acted if self.is_outage_due(cx.judge, cx.now_ns()) => self.judge_outage(cx),
             Notice::FaultBegins(what, nodes) => self.outages.fault_began(what, nodes),
-            Notice::Inject(SystemAction::AdminRequest { fault, to, order }) => admin_calls::give(cx, fault, to, order),
+            Notice::Inject(SystemAction::AdminRequest { fault, to, order }) => {
+                admin_calls::give(cx, fault, to, order)
+            }
             Notice::Starts(node) => {
                 let annex = cx.with_disk(node, |disk| disk.annex.mount()).unwrap_or_default();
                 cx.reconfigure(node, |config| config.annex = annex);
             }
-            Notice::ArenaActs(ArenaAction::Reset(one, other)) => self.directory.reset(NodeId(one), NodeId(other)),
+            Notice::ArenaActs(ArenaAction::Reset(one, other)) => {
+                self.directory.reset(NodeId(one), NodeId(other))
+            }
             Notice::Inject(SystemAction::Rot(rot)) => rot::inflict(self, cx, rot),
             Notice::Answered(_, Reply::AdminCall(admin_call, result)) => {
                 cx.tried(admin_call.fault, result.is_ok());
@@ -62,7 +67,8 @@ impl Hooks<Handles> for HandleHooks {
         if !matches!(proposal, Proposal::StopClients) {
             return self.operator_agrees(cx, &proposal);
         }
-        let is_served = demands::unserved(cx, [0; 2]).is_none() || cx.clients.iter().all(Client::is_finished);
+        let is_served =
+            demands::unserved(cx, [0; 2]).is_none() || cx.clients.iter().all(Client::is_finished);
         self.goal.is_draining = is_served && self.operator_agrees(cx, &proposal);
         self.goal.is_draining
     }
@@ -81,7 +87,8 @@ impl Hooks<Handles> for HandleHooks {
 
     fn has_enough(&self, cx: &Cx<'_>, quorum: &[NodeId]) -> bool {
         // A bootstrap waits for all machines.
-        cx.judge.roster.of_main().any(|(_, seat)| seat.has_served) || quorum.len() as u64 == cx.plan.nodes
+        cx.judge.roster.of_main().any(|(_, seat)| seat.has_served)
+            || quorum.len() as u64 == cx.plan.nodes
     }
 
     fn progress(&self, cx: &Cx<'_>) -> u64 {

@@ -1,4 +1,5 @@
-//! The observer of a run with handles. It passes events to the checks, and translates reports into marks and triggers.
+//! The observer of a run with handles. It passes events to the checks, and translates reports into
+//! marks and triggers.
 //!
 //! Not here: the checks ([`super::consensus`], [`calls`], [`operator`]).
 
@@ -50,21 +51,30 @@ impl Judge {
         self.operator.members()
     }
 
-    /// Takes an event that is no routine of the network, a disk or a client. The checks see the roster as it is after the event.
+    /// Takes an event that is no routine of the network, a disk or a client. The checks see the
+    /// roster as it is after the event.
     #[inline(never)]
     fn follow(&mut self, at_ns: u64, number: u64, event: &WorldEvent<'_, Program>) {
-        let at @ At { node, .. } = At { ns: at_ns, event: number, node: about(event).0[0].unwrap_or_default() };
+        let at @ At { node, .. } =
+            At { ns: at_ns, event: number, node: about(event).0[0].unwrap_or_default() };
         match *event {
             WorldEvent::Observed { observation, .. } => self.reported(at, observation),
-            WorldEvent::Killed { .. } | WorldEvent::PowerLost { .. } | WorldEvent::Halted { .. } => {
+            WorldEvent::Killed { .. }
+            | WorldEvent::PowerLost { .. }
+            | WorldEvent::Halted { .. } => {
                 let was_writing = self.consensus.ended(at, self.roster.seat(node), &mut self.sight);
-                let has_lost_bytes = matches!(event, WorldEvent::PowerLost { loss, .. } if loss.lost_bytes > 0);
-                self.sight.marks.hit_if(was_writing && has_lost_bytes, Mark::PowerLostBetweenAppendAndFsync);
+                let has_lost_bytes =
+                    matches!(event, WorldEvent::PowerLost { loss, .. } if loss.lost_bytes > 0);
+                self.sight
+                    .marks
+                    .hit_if(was_writing && has_lost_bytes, Mark::PowerLostBetweenAppendAndFsync);
                 self.roster.ended(node);
             }
-            WorldEvent::DiskFaulted { fault: DiskFault::Replace | DiskFault::Wipe | DiskFault::Slip(_), dealt, .. }
-                if dealt != FaultOutcome::Suppressed =>
-            {
+            WorldEvent::DiskFaulted {
+                fault: DiskFault::Replace | DiskFault::Wipe | DiskFault::Slip(_),
+                dealt,
+                ..
+            } if dealt != FaultOutcome::Suppressed => {
                 self.consensus.vacate(node);
                 self.roster.vacate(node);
             }
@@ -89,7 +99,9 @@ impl Judge {
             Report::Node(observation) => self.observed(at, observation),
             Report::Own(_, caught) if self.sight.watch.checks => self.sight.found(caught.clone()),
             Report::Part { is_sent: true } => self.sight.happened(Event::SnapshotPartSent, node),
-            Report::Part { is_sent: false } => self.sight.happened(Event::SnapshotPartReceived, node),
+            Report::Part { is_sent: false } => {
+                self.sight.happened(Event::SnapshotPartReceived, node)
+            }
             _ => {}
         }
     }
@@ -119,12 +131,17 @@ impl Judge {
             Observation::LogReplaced { .. } => (None, Event::LogReplaced),
             Observation::StatePersisted { .. } => (None, Event::SnapshotTaken),
             Observation::SnapshotTaken { .. } => (Some(Mark::SnapshotTaken), Event::SnapshotTaken),
-            Observation::MembersChanged { is_joint: true, .. } => (Some(Mark::TwoSetsOfVoters), Event::MembersChanged),
-            Observation::MembersChanged { .. } => (Some(Mark::MembersChanged), Event::MembersChanged),
+            Observation::MembersChanged { is_joint: true, .. } => {
+                (Some(Mark::TwoSetsOfVoters), Event::MembersChanged)
+            }
+            Observation::MembersChanged { .. } => {
+                (Some(Mark::MembersChanged), Event::MembersChanged)
+            }
             Observation::TookOver { .. } => (Some(Mark::LeadershipHandedOver), Event::TookOver),
             Observation::Mended { .. } => (Some(Mark::DamageMended), Event::Mended),
             Observation::Purged { .. } => (Some(Mark::LogPurged), Event::Purge),
-            Observation::SessionDeduplicated { session: SessionId(0), .. } => return, // A barrier, and no repetition.
+            // A barrier, and no repetition.
+            Observation::SessionDeduplicated { session: SessionId(0), .. } => return,
             _ => return self.marks.observed(node, observation, sight),
         };
         mark.into_iter().for_each(|mark| sight.marked(mark));
@@ -149,7 +166,9 @@ impl Observer<Program> for Judge {
             WorldEvent::DiskStarted { node: NodeId(node), what, .. } if begins_snapshot(what) => {
                 self.sight.happened(Event::SnapshotBegun, node);
             }
-            WorldEvent::DiskDone { what, result: Ok(_), .. } if is_rotation(what) => self.sight.marked(Mark::SegmentRotated),
+            WorldEvent::DiskDone { what, result: Ok(_), .. } if is_rotation(what) => {
+                self.sight.marked(Mark::SegmentRotated)
+            }
             WorldEvent::Sent { .. }
             | WorldEvent::Delivered { .. }
             | WorldEvent::Dropped { .. }

@@ -1,7 +1,8 @@
-//! The handle as a system under test. Each node of the world is a machine that starts a real [`Raft`](squall_raft::Raft) by its
-//! builder.
+//! The handle as a system under test. Each node of the world is a machine that starts a real
+//! [`Raft`](squall_raft::Raft) by its builder.
 //!
-//! One more node, the *outside*, hosts the cluster's clients and the operator. A plan chooses this system by its fault `Deploy`.
+//! One more node, the *outside*, hosts the cluster's clients and the operator. A plan chooses this
+//! system by its fault `Deploy`.
 //!
 //! | module | job |
 //! | --- | --- |
@@ -14,7 +15,10 @@
 //! | `hooks`, `demands`, `outages` | the calls of the run, and the demands for progress |
 //!
 //! This crate is an inner part of `squall-sim`, whose paths are the public ones.
-#![allow(rustdoc::private_intra_doc_links, reason = "no page shows the inner modules, whose readers see private items too")]
+#![allow(
+    rustdoc::private_intra_doc_links,
+    reason = "no page shows the inner modules, whose readers see private items too"
+)]
 
 mod admin_calls;
 #[doc(hidden)]
@@ -99,7 +103,8 @@ impl Default for Handles {
 
 /// Handles with the bundled key-value store.
 #[must_use]
-#[inline(never)] // Otherwise each caller would compile the runs again, at its own level of optimisation.
+// Otherwise each caller would compile the runs again, at its own level of optimisation.
+#[inline(never)]
 pub fn key_value() -> &'static dyn AnySystem {
     static HANDLES: LazyLock<Handles> = LazyLock::new(Handles::default);
     &*HANDLES
@@ -133,7 +138,12 @@ impl System for Handles {
         self.service.for_run(plan).map_or_else(|| self.clone(), |service| Self { service })
     }
 
-    fn set_up(&self, mut plan: Arc<Plan>, how: How, _: Abilities) -> Result<Setup<Self>, SettingsError> {
+    fn set_up(
+        &self,
+        mut plan: Arc<Plan>,
+        how: How,
+        _: Abilities,
+    ) -> Result<Setup<Self>, SettingsError> {
         // Wrong settings are an error of the plan, and no failure of a start.
         settings::engine(&plan, 1)?;
         let mut ignored = ignored(&plan);
@@ -143,7 +153,8 @@ impl System for Handles {
         let directory = Directory::default();
         let operator = operator::Operator::new(&plan, &directory, Arc::clone(&self.service));
         let node = |me| {
-            let (plan, service, directory) = (Arc::clone(&plan), Arc::clone(&self.service), directory.clone());
+            let (plan, service, directory) =
+                (Arc::clone(&plan), Arc::clone(&self.service), directory.clone());
             (
                 NodeId(me),
                 Config {
@@ -158,7 +169,8 @@ impl System for Handles {
             )
         };
         let mut world = settings::world(&plan);
-        // A client of the plan is a task of the program that it asks, so no network is between them.
+        // A client of the plan is a task of the program that it asks, so no network is between
+        // them.
         world.client_links = settings::client_links(&settings::calm(&plan.network));
         Ok(Setup {
             nodes: (1..=outside(&plan).0).map(node).collect(),
@@ -183,7 +195,11 @@ impl System for Handles {
         None
     }
 
-    fn operation_words(&self, input: &<calls::Spec as Model>::Input, output: Option<&<calls::Spec as Model>::Output>) -> String {
+    fn operation_words(
+        &self,
+        input: &<calls::Spec as Model>::Input,
+        output: Option<&<calls::Spec as Model>::Output>,
+    ) -> String {
         calls::words(input, output)
     }
 
@@ -200,6 +216,8 @@ impl System for Handles {
     }
 
     fn survey(plan: &Plan) -> Survey<Program> {
-        survey::of(plan, |report| if let Report::Node(observation) = report { Some(observation) } else { None })
+        survey::of(plan, |report| {
+            if let Report::Node(observation) = report { Some(observation) } else { None }
+        })
     }
 }

@@ -1,6 +1,8 @@
-//! The program of a machine. It starts a member by the builder, and exits as a service does: when the start fails, or the member ends.
+//! The program of a machine. It starts a member by the builder, and exits as a service does: when
+//! the start fails, or the member ends.
 //!
-//! The outside runs the same program without a member. Not here: tasks, streams and disks ([`super::host`]).
+//! The outside runs the same program without a member. Not here: tasks, streams and disks
+//! ([`super::host`]).
 
 use std::cell::{OnceCell, RefCell};
 use std::fmt;
@@ -48,12 +50,18 @@ impl Config {
     /// Gives a builder the settings of the launch and of the plan.
     pub fn configure<M: Replicated>(&self, builder: Builder<M>) -> Builder<M> {
         let (config, driver) = (self.clone(), settings::driver(&self.plan));
-        let (swarm, engine) = (self.service.is_built_in().then(|| calls::Swarm::of(self.plan.seed)), self.plan.engine.limits);
-        self.launch.apply(builder).tune(move |engine| config.tune(engine)).tune_limits(move |limits| {
-            (limits.control_messages_max, limits.bulk_messages_max) = (driver.peer_messages_max, driver.peer_messages_max);
-            limits.batch_requests_max = driver.batch_requests_max;
-            swarm.iter().for_each(|swarm| swarm.tighten(limits, &engine));
-        })
+        let (swarm, engine) = (
+            self.service.is_built_in().then(|| calls::Swarm::of(self.plan.seed)),
+            self.plan.engine.limits,
+        );
+        self.launch.apply(builder).tune(move |engine| config.tune(engine)).tune_limits(
+            move |limits| {
+                (limits.control_messages_max, limits.bulk_messages_max) =
+                    (driver.peer_messages_max, driver.peer_messages_max);
+                limits.batch_requests_max = driver.batch_requests_max;
+                swarm.iter().for_each(|swarm| swarm.tighten(limits, &engine));
+            },
+        )
     }
 
     fn tune(&self, engine: &mut EngineConfig) {
@@ -95,9 +103,18 @@ impl Local {
     async fn start(&self) -> Result<Member, BuildError> {
         let config @ Config { plan, launch, .. } = &self.config;
         let stores = OwnStores { log: launch.log_store, snapshots: launch.snapshot_store };
-        let env = self.env.open(config.annex.clone(), stores).await.map_err(|error| BuildError::Folder(error.to_string()))?;
-        let env = env.with_apply_time((plan.engine.apply_time.low.0, plan.engine.apply_time.high.0));
-        let tap = Box::new(Reporter::new(self.env.clone(), Arc::clone(&config.service), Arc::downgrade(&self.early.borrow())));
+        let env = self
+            .env
+            .open(config.annex.clone(), stores)
+            .await
+            .map_err(|error| BuildError::Folder(error.to_string()))?;
+        let env =
+            env.with_apply_time((plan.engine.apply_time.low.0, plan.engine.apply_time.high.0));
+        let tap = Box::new(Reporter::new(
+            self.env.clone(),
+            Arc::clone(&config.service),
+            Arc::downgrade(&self.early.borrow()),
+        ));
         config.service.start(Start { config, env, boot: self.boot.number, tap }).await
     }
 
@@ -105,7 +122,9 @@ impl Local {
     async fn serve(self: Rc<Self>) {
         let member = match self.start().await {
             Ok(member) => self.member.get_or_init(|| member),
-            Err(error) => return self.exit(Exit::NotStarted(Arc::new(error), self.env.join_failure())),
+            Err(error) => {
+                return self.exit(Exit::NotStarted(Arc::new(error), self.env.join_failure()));
+            }
         };
         self.early.take();
         self.report(Report::Serves);
@@ -115,14 +134,25 @@ impl Local {
             self.env.sleep(1).await;
             self.exit(Exit::Ended(why));
         };
-        tokio::join!(biased; calls::in_background(Rc::clone(&self)), exit, self.config.service.in_background(member.clone()));
+        tokio::join!(
+            biased;
+            calls::in_background(Rc::clone(&self)),
+            exit,
+            self.config.service.in_background(member.clone())
+        );
     }
 
     async fn answer(self: Rc<Self>, to: RequestId, request: Request) {
         let reply = match request {
-            Request::Call(call) => Reply::Call(Box::pin(calls::answer(Rc::clone(&self), call)).await),
-            Request::Order(order) => Reply::Order(Box::pin(operator::answer(Rc::clone(&self), order)).await),
-            Request::AdminCall(admin_call) => Reply::AdminCall(admin_call, Box::pin(admin_call.run(self.member())).await),
+            Request::Call(call) => {
+                Reply::Call(Box::pin(calls::answer(Rc::clone(&self), call)).await)
+            }
+            Request::Order(order) => {
+                Reply::Order(Box::pin(operator::answer(Rc::clone(&self), order)).await)
+            }
+            Request::AdminCall(admin_call) => {
+                Reply::AdminCall(admin_call, Box::pin(admin_call.run(self.member())).await)
+            }
         };
         self.env.emit(Effect::Reply { to, reply });
     }
@@ -151,7 +181,9 @@ impl Program {
                 Out::Own(effect) => effect,
             });
         };
-        panics::without_catching(|| self.local.config.service.step(&mut || self.runtime.run(now, &mut push)));
+        panics::without_catching(|| {
+            self.local.config.service.step(&mut || self.runtime.run(now, &mut push))
+        });
     }
 
     fn ask(&mut self, id: RequestId, request: Request) {
@@ -184,7 +216,9 @@ impl Process for Program {
             Input::Timer => {}
             Input::Message { from, message } => self.runtime.packet(from, message),
             Input::Request { id, request } => self.ask(id, request),
-            Input::Requests(requests) => requests.into_iter().for_each(|(id, request)| self.ask(id, request)),
+            Input::Requests(requests) => {
+                requests.into_iter().for_each(|(id, request)| self.ask(id, request))
+            }
             Input::DiskDone { op, result } => self.runtime.disk_done(op, result),
         }
         self.run(now, out);
@@ -214,17 +248,25 @@ impl Described for Program {
 
     fn gist(report: &Report) -> Gist {
         match report {
-            // A handle's barrier looks like a repeated command, and `Report::Members` tells more about a change.
-            Report::Node(Observation::SessionDeduplicated { session: SessionId(0), .. } | Observation::MembersChanged { .. }) => {
-                Gist::Routine
-            }
+            // A handle's barrier looks like a repeated command, and `Report::Members` tells more
+            // about a change.
+            Report::Node(
+                Observation::SessionDeduplicated { session: SessionId(0), .. }
+                | Observation::MembersChanged { .. },
+            ) => Gist::Routine,
             Report::Node(observation) => Node::<Kv>::gist(observation),
-            Report::Call(calls::Report::Effected(effected)) if OWN_WORDS.get().is_some() => Gist::Applied(effected.at.index.0),
-            Report::Own(..) => Gist::Printed,
-            Report::Is { .. } | Report::Members(..) | Report::Serves | Report::Exits(_) => Gist::Rare,
-            Report::Voted { .. } | Report::Promised { .. } | Report::Part { .. } | Report::Symptom(_) | Report::Call(_) => {
-                Gist::Routine
+            Report::Call(calls::Report::Effected(effected)) if OWN_WORDS.get().is_some() => {
+                Gist::Applied(effected.at.index.0)
             }
+            Report::Own(..) => Gist::Printed,
+            Report::Is { .. } | Report::Members(..) | Report::Serves | Report::Exits(_) => {
+                Gist::Rare
+            }
+            Report::Voted { .. }
+            | Report::Promised { .. }
+            | Report::Part { .. }
+            | Report::Symptom(_)
+            | Report::Call(_) => Gist::Routine,
         }
     }
 

@@ -1,4 +1,5 @@
-//! The requests, answers and reports of a machine's program, with their words and their part in the trace hash.
+//! The requests, answers and reports of a machine's program, with their words and their part in the
+//! trace hash.
 
 use std::fmt;
 use std::sync::Arc;
@@ -134,7 +135,11 @@ impl fmt::Display for Report {
             Self::Is { cluster, id, .. } => write!(f, "is member {id} of cluster {cluster}"),
             Self::Node(observation) => observation.fmt(f),
             Self::Members(members, since) => {
-                let sets = [("voters", members.voters()), ("outgoing", members.outgoing()), ("learners", members.learners())];
+                let sets = [
+                    ("voters", members.voters()),
+                    ("outgoing", members.outgoing()),
+                    ("learners", members.learners()),
+                ];
                 write!(f, "acts by the members of entry {since}")?;
                 for (name, ids) in sets.into_iter().filter(|(_, ids)| !ids.is_empty()) {
                     write!(f, ", {name}")?;
@@ -142,9 +147,15 @@ impl fmt::Display for Report {
                 }
                 Ok(())
             }
-            Self::Voted { term, candidate } => write!(f, "sends its vote for member {candidate} in term {term}"),
-            Self::Promised { term, index } => write!(f, "vouches for its log up to index {index} in term {term}"),
-            Self::Part { is_sent } => write!(f, "{} a part of a snapshot", if *is_sent { "sends" } else { "takes" }),
+            Self::Voted { term, candidate } => {
+                write!(f, "sends its vote for member {candidate} in term {term}")
+            }
+            Self::Promised { term, index } => {
+                write!(f, "vouches for its log up to index {index} in term {term}")
+            }
+            Self::Part { is_sent } => {
+                write!(f, "{} a part of a snapshot", if *is_sent { "sends" } else { "takes" })
+            }
             Self::Own(words, _) => f.write_str(words),
             Self::Serves => f.write_str("serves"),
             Self::Exits(exit) => write!(f, "exits, because {exit}"),
@@ -169,7 +180,9 @@ impl HashEncode for Reply {
         match self {
             Self::Call(reply) => reply.encode(sink),
             Self::Order(reply) => reply.encode(sink),
-            Self::AdminCall(admin_call, result) => sink.pair(admin_call.fault.into(), result.is_ok().into()),
+            Self::AdminCall(admin_call, result) => {
+                sink.pair(admin_call.fault.into(), result.is_ok().into())
+            }
         }
     }
 }

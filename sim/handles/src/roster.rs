@@ -1,4 +1,5 @@
-//! The member on each machine, as its reports show it. Members draw their ids, and a run may see several clusters.
+//! The member on each machine, as its reports show it. Members draw their ids, and a run may see
+//! several clusters.
 //!
 //! The roster is kept without checks, too, because the operator and the end of a run depend on it.
 
@@ -36,7 +37,8 @@ pub(crate) struct Seat {
 pub(crate) struct Roster {
     seats: Vec<Seat>,
     main: Option<ClusterId>,
-    /// The origin of the main cluster, once a member of it has booted. A stranger may have the same id.
+    /// The origin of the main cluster, once a member of it has booted. A stranger may have the same
+    /// id.
     origin: Option<u64>,
 }
 
@@ -49,7 +51,8 @@ impl Roster {
         &self.seats[position(machine)]
     }
 
-    /// The cluster of which progress is demanded. It is the first one, until the operator names another.
+    /// The cluster of which progress is demanded. It is the first one, until the operator names
+    /// another.
     pub const fn main(&self) -> Option<ClusterId> {
         self.main
     }
@@ -60,7 +63,8 @@ impl Roster {
 
     /// Returns whether a machine's folder belongs to the main cluster.
     pub fn is_of_main(&self, seat: &Seat) -> bool {
-        seat.member.is_some_and(|(cluster, _)| Some(cluster) == self.main) && seat.origin == self.origin
+        seat.member.is_some_and(|(cluster, _)| Some(cluster) == self.main)
+            && seat.origin == self.origin
     }
 
     /// The machines whose folders belong to the main cluster.
@@ -68,15 +72,21 @@ impl Roster {
         (1..).zip(&self.seats).filter(|(_, seat)| self.is_of_main(seat))
     }
 
-    /// The machine with a member's folder. Among copies it is the one that serves, or that knows most.
+    /// The machine with a member's folder. Among copies it is the one that serves, or that knows
+    /// most.
     pub fn machine_of(&self, cluster: ClusterId, id: NodeId) -> Option<u64> {
         let copies = (1..).zip(&self.seats).filter(|(_, seat)| seat.member == Some((cluster, id)));
-        copies.max_by_key(|(_, seat)| (seat.serves, seat.term, seat.last)).map(|(machine, _)| machine)
+        copies
+            .max_by_key(|(_, seat)| (seat.serves, seat.term, seat.last))
+            .map(|(machine, _)| machine)
     }
 
     /// The machine that leads the highest term of the main cluster.
     pub fn leader(&self) -> Option<u64> {
-        self.of_main().filter(|(_, seat)| seat.leads).max_by_key(|(_, seat)| seat.term).map(|(machine, _)| machine)
+        self.of_main()
+            .filter(|(_, seat)| seat.leads)
+            .max_by_key(|(_, seat)| seat.term)
+            .map(|(machine, _)| machine)
     }
 
     pub(super) fn reported(&mut self, machine: u64, report: &Report) {
@@ -91,7 +101,9 @@ impl Roster {
                 }
             }
             Report::Node(ref observation) => seat.observed(observation),
-            Report::Members(ref members, since) => (seat.members, seat.members_since) = (Some((**members).clone()), since),
+            Report::Members(ref members, since) => {
+                (seat.members, seat.members_since) = (Some((**members).clone()), since)
+            }
             Report::Serves => (seat.serves, seat.has_served, seat.exit) = (true, true, None),
             Report::Exits(ref exit) => seat.exit = Some(exit.clone()),
             _ => {}
@@ -121,11 +133,17 @@ impl Seat {
                 (self.term, self.last, self.commit, self.applied) = (term.0, last.index.0, 0, 0);
             }
             Observation::TermAdopted { term } => self.term = term.0,
-            Observation::RoleChanged { term, role } => (self.term, self.leads) = (term.0, role == RoleKind::Leader),
-            Observation::Appended { id, .. } | Observation::LogReplaced { last: id, .. } => self.last = id.index.0,
+            Observation::RoleChanged { term, role } => {
+                (self.term, self.leads) = (term.0, role == RoleKind::Leader)
+            }
+            Observation::Appended { id, .. } | Observation::LogReplaced { last: id, .. } => {
+                self.last = id.index.0
+            }
             Observation::Truncated { last, .. } => self.last = last.0,
             Observation::Committed { index, .. } => self.commit = index.0,
-            Observation::Applied { index, .. } | Observation::Restored { index, .. } => self.applied = index.0,
+            Observation::Applied { index, .. } | Observation::Restored { index, .. } => {
+                self.applied = index.0
+            }
             _ => {}
         }
     }

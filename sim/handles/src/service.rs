@@ -1,6 +1,8 @@
-//! A replicated service without the type of its state machine. Commands and answers cross this border as bytes or as texts.
+//! A replicated service without the type of its state machine. Commands and answers cross this
+//! border as bytes or as texts.
 //!
-//! Not here: the calls that carry them ([`super::calls`]). Read next: [`super::store`], the built-in service.
+//! Not here: the calls that carry them ([`super::calls`]). Read next: [`super::store`], the
+//! built-in service.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -36,7 +38,8 @@ pub trait Service: Send + Sync {
     /// Starts a member of the version that its launch names.
     fn start<'a>(&'a self, start: Start<'a>) -> Task<'a, Result<Member, BuildError>>;
 
-    /// Returns whether this is the built-in service. Its commands are unique, and its clients make every public call.
+    /// Returns whether this is the built-in service. Its commands are unique, and its clients make
+    /// every public call.
     fn is_built_in(&self) -> bool {
         false
     }
@@ -46,7 +49,8 @@ pub trait Service: Send + Sync {
         false
     }
 
-    /// Opens that state machine as an operator's tool does, if its files take the place of snapshots.
+    /// Opens that state machine as an operator's tool does, if its files take the place of
+    /// snapshots.
     fn database(&self, volume: Volume) -> Option<AnyMachine> {
         None
     }
@@ -94,7 +98,12 @@ pub trait Service: Send + Sync {
     fn script(&self) -> Box<dyn Script>;
 
     /// Carries out a [`Work::Own`].
-    fn own<'a>(&'a self, text: &'a str, via: Via, cluster: Cluster) -> Task<'a, Result<String, Failure>> {
+    fn own<'a>(
+        &'a self,
+        text: &'a str,
+        via: Via,
+        cluster: Cluster,
+    ) -> Task<'a, Result<String, Failure>> {
         unreachable!("only a script with work of its own leads here")
     }
 
@@ -107,7 +116,8 @@ pub trait Service: Send + Sync {
     /// A copy of the newest version that has applied nothing.
     fn reference(&self) -> Box<dyn Reference + '_>;
 
-    /// Commands and answers as a file, if there is a format for them. The witness is their order in the log.
+    /// Commands and answers as a file, if there is a format for them. The witness is their order in
+    /// the log.
     fn history_text(&self, history: Vec<(Operation<Bytes, Bytes>, Option<u64>)>) -> Option<String> {
         None
     }
@@ -139,8 +149,10 @@ pub enum Via {
 
 /// Turns the planned operations of one client into work.
 pub trait Script {
-    /// The work of an operation, and its text. A program of this version sends it; the old one is 1.
-    fn work(&mut self, turn: Turn<'_>, operation: &plan::Operation, version: u32) -> (Work, String);
+    /// The work of an operation, and its text. A program of this version sends it; the old one
+    /// is 1.
+    fn work(&mut self, turn: Turn<'_>, operation: &plan::Operation, version: u32)
+    -> (Work, String);
 
     /// Hears the answer to a command or a query. `key` is that of its operation.
     fn heard(&mut self, key: u64, work: (&Bytes, &str), answer: (&Bytes, &str));
@@ -157,9 +169,11 @@ pub enum Work {
     },
 }
 
-/// A copy of the state machine that meets no faults. It follows a cluster's log, and knows the right answers.
+/// A copy of the state machine that meets no faults. It follows a cluster's log, and knows the
+/// right answers.
 pub trait Reference {
-    /// Carries out the next command, and returns the text of the right answer. The version is that of its bytes.
+    /// Carries out the next command, and returns the text of the right answer. The version is that
+    /// of its bytes.
     fn apply(&mut self, at: &Applying, command: &[u8]) -> Result<String, Broken>;
 
     /// The text of the right answer to a query. It may be asked at several states for one read.
@@ -187,7 +201,8 @@ pub trait Reference {
 /// A rule of the service that a command breaks. The text completes the sentence "this command ...".
 pub type Broken = (Property, String);
 
-/// Returns whether a call has failed for lack of a working leader, and not because of its arguments.
+/// Returns whether a call has failed for lack of a working leader, and not because of its
+/// arguments.
 pub const fn is_of_outage(failure: &Failure) -> bool {
     matches!(failure, Failure::OutOfTime(_) | Failure::Unknown(_) | Failure::NoMember(_))
 }

@@ -43,10 +43,16 @@ impl Reporter {
 
     fn sent(&mut self, Message { envelope, body }: &Message) {
         match body.promise() {
-            Promise::Vote => self.report(Report::Voted { term: envelope.term.0, candidate: envelope.to.node }),
-            Promise::OwnVote => self.report(Report::Voted { term: envelope.term.0, candidate: envelope.from.node }),
+            Promise::Vote => {
+                self.report(Report::Voted { term: envelope.term.0, candidate: envelope.to.node })
+            }
+            Promise::OwnVote => {
+                self.report(Report::Voted { term: envelope.term.0, candidate: envelope.from.node })
+            }
             Promise::Log(matched) => self.promise(envelope.term, matched),
-            Promise::Nothing if matches!(body, Body::Snapshot { .. }) => self.report(Report::Part { is_sent: true }),
+            Promise::Nothing if matches!(body, Body::Snapshot { .. }) => {
+                self.report(Report::Part { is_sent: true })
+            }
             Promise::Nothing => {}
         }
     }
@@ -58,7 +64,10 @@ impl Tap<AnyMachine> for Reporter {
     }
 
     fn input(&mut self, _: LocalTime, input: &Input<Node<AnyMachine>>) {
-        if matches!(input, Input::Message { message: Message { body: Body::Snapshot { .. }, .. }, .. }) {
+        if matches!(
+            input,
+            Input::Message { message: Message { body: Body::Snapshot { .. }, .. }, .. }
+        ) {
             self.report(Report::Part { is_sent: false });
         }
     }

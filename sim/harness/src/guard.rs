@@ -1,4 +1,5 @@
-//! The guard around a user's code. It names that code's panics and endless loops, and collects the marks that it reaches.
+//! The guard around a user's code. It names that code's panics and endless loops, and collects the
+//! marks that it reaches.
 
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -18,11 +19,12 @@ use crate::runner::single::{Accounted, How, Ran, judge_telling};
 use crate::runner::verdict::Failure;
 use crate::system::{Caught, Cause, System};
 
-/// A call into the user's code is taken for an endless loop after this time, or at most twice as much.
+/// A call into the user's code is taken for an endless loop after this time, or at most twice as
+/// much.
 const CALL_LIMIT: Duration = Duration::from_secs(5);
 
-pub(crate) const DETERMINISM: &str =
-    "it must use no clock, no randomness, no global state, and not the order of a `HashMap` or `HashSet`";
+pub(crate) const DETERMINISM: &str = "it must use no clock, no randomness, no global state, and \
+                                      not the order of a `HashMap` or `HashSet`";
 
 /// Follows the calls into the user's code during the runs of one seed.
 pub(crate) struct Guard {
@@ -107,22 +109,43 @@ impl Guard {
     }
 
     /// Judges a plan [apart](Self::apart). The system must use this guard.
-    pub fn judge<S: System>(&self, plan: Arc<Plan>, system: S, how: How) -> Result<Accounted, SettingsError> {
+    pub fn judge<S: System>(
+        &self,
+        plan: Arc<Plan>,
+        system: S,
+        how: How,
+    ) -> Result<Accounted, SettingsError> {
         let (its_plan, first) = (Arc::clone(&plan), Arc::clone(&self.first_failure));
-        let failed = move |ran: &Ran| _ = first.set(ran.judged.failure.clone().zip(ran.cause.clone()));
-        let work = move || Ok::<_, SettingsError>((judge_telling(its_plan, &system, how, &failed)?, cpu_ns()));
+        let failed =
+            move |ran: &Ran| _ = first.set(ran.judged.failure.clone().zip(ran.cause.clone()));
+        let work = move || {
+            Ok::<_, SettingsError>((judge_telling(its_plan, &system, how, &failed)?, cpu_ns()))
+        };
         let ((mut ran, account), cpu_ns) = match self.apart(work) {
             Ended::Done(ended) => ended?,
-            Ended::Vanished => panics::raise("the thread of the run ended without a result".to_owned()),
+            Ended::Vanished => {
+                panics::raise("the thread of the run ended without a result".to_owned())
+            }
             Ended::Left => {
                 let (what, seconds) = (self.calls().1.unwrap_or_default(), CALL_LIMIT.as_secs());
-                let message = format!("{} hangs {what}: a call has not returned after {seconds} s", self.name);
-                return Ok((Ran::left(plan, how, &Caught::new(Property::Stuck, message)), Account::default()));
+                let message = format!(
+                    "{} hangs {what}: a call has not returned after {seconds} s",
+                    self.name
+                );
+                return Ok((
+                    Ran::left(plan, how, &Caught::new(Property::Stuck, message)),
+                    Account::default(),
+                ));
             }
         };
         ran.judged.cpu_ns_apart += cpu_ns;
         ran.own_marks = std::mem::take(&mut self.marks());
-        if let Some(failure) = ran.judged.failure.as_mut().filter(|failure| failure.property == Property::Nondeterminism) {
+        if let Some(failure) = ran
+            .judged
+            .failure
+            .as_mut()
+            .filter(|failure| failure.property == Property::Nondeterminism)
+        {
             failure.message = format!("{}; look at {}: {DETERMINISM}", failure.message, self.name);
         }
         Ok((ran, account))

@@ -1,22 +1,27 @@
-//! Settings for which the released structs [`Scenario`](crate::scenario::Scenario) and [`Plan`] have no field.
+//! Settings for which the released structs [`Scenario`](crate::scenario::Scenario) and [`Plan`]
+//! have no field.
 //!
-//! Users build these structs with all their fields, so a new field would break their code. A new setting goes here instead.
+//! Users build these structs with all their fields, so a new field would break their code. A new
+//! setting goes here instead.
 
 use std::collections::BTreeMap;
 
 use crate::plan::Plan;
 use crate::scenario::{Join, Mark, Nanos, What};
 
-/// The further settings of a scenario. Its system takes them out of the text, and they travel beside the scenario.
+/// The further settings of a scenario. Its system takes them out of the text, and they travel
+/// beside the scenario.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ScenarioExtras {
-    /// The field `operations`: the weights of a user's operations, by name. Empty if the scenario gives none.
+    /// The field `operations`: the weights of a user's operations, by name. Empty if the scenario
+    /// gives none.
     pub weights: BTreeMap<String, u64>,
     /// The user's marks in `sometimes`.
     pub marks: Vec<String>,
 }
 
-/// The further settings of a run. A record must repeat them, so each one has a spelling in the plan.
+/// The further settings of a run. A record must repeat them, so each one has a spelling in the
+/// plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PlanExtras {
     /// Set if copies of the nodes' cores are drilled. `never: ["drilled"]` turns it off.
@@ -61,7 +66,10 @@ impl PlanExtras {
         Self {
             drills: !plan.never.contains(&Mark::Drilled),
             deployment: plan.faults.iter().find_map(|fault| deployment(plan, &fault.what)),
-            light_snapshots: plan.faults.iter().any(|fault| matches!(fault.what, What::LightSnapshots {})),
+            light_snapshots: plan
+                .faults
+                .iter()
+                .any(|fault| matches!(fault.what, What::LightSnapshots {})),
         }
     }
 }

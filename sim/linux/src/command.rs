@@ -1,4 +1,5 @@
-//! A program's start and its end, the addresses and folders that it finds, and its requests to the storm.
+//! A program's start and its end, the addresses and folders that it finds, and its requests to the
+//! storm.
 
 use core::net::Ipv4Addr;
 use std::fmt;
@@ -36,13 +37,18 @@ impl fmt::Display for Exit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Code(code) => write!(f, "exits with code {code}"),
-            Self::Signal(number) => write!(f, "dies of {}", Signal::try_from(*number).map_or("a signal", Signal::as_str)),
+            Self::Signal(number) => write!(
+                f,
+                "dies of {}",
+                Signal::try_from(*number).map_or("a signal", Signal::as_str)
+            ),
             Self::Unsupported(what) => f.write_str(what),
         }
     }
 }
 
-/// The address of a node. It is one of loopback, because careful servers listen on no other without TLS.
+/// The address of a node. It is one of loopback, because careful servers listen on no other without
+/// TLS.
 #[must_use]
 pub const fn address_of(node: u64) -> Ipv4Addr {
     Ipv4Addr::new(127, 1, 0, node as u8)
@@ -65,7 +71,7 @@ pub fn first_folders() -> impl Iterator<Item = String> {
 #[must_use]
 pub fn request_in(line: &str) -> Option<&str> {
     let (before, request) = line.split_once("squall:")?;
-    let is_known =
-        ["fail", "mark", "progress", "leader", "follower"].contains(&request.split([' ', ':']).nth(1).unwrap_or_default());
+    let is_known = ["fail", "mark", "progress", "leader", "follower"]
+        .contains(&request.split([' ', ':']).nth(1).unwrap_or_default());
     (before.is_empty() || is_known).then(|| request.trim())
 }

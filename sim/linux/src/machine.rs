@@ -12,7 +12,9 @@ use squall_core::disk::{Disk, Stamp};
 use squall_core::system::{Described, Gist, View};
 use squall_entropy::v1::mix;
 use squall_raft::observation::RoleKind;
-use squall_raft::process::{Boot, Effect, Effects, FileName, HashEncode, Input, OpId, Process, Sink};
+use squall_raft::process::{
+    Boot, Effect, Effects, FileName, HashEncode, Input, OpId, Process, Sink,
+};
 use squall_raft::types::{LocalTime, NodeId};
 
 use crate::kernel::{Kernel, NEVER, Output, SECOND, Segment, Start};
@@ -104,13 +106,23 @@ impl Machine {
     /// The segments that the machine sends if its server is killed now.
     #[must_use]
     pub fn farewells(&self) -> Vec<(NodeId, Segment)> {
-        self.processes.borrow().values().flat_map(|(kernel, _)| kernel.farewells()).map(|it| (self.route(&it).0, it)).collect()
+        self.processes
+            .borrow()
+            .values()
+            .flat_map(|(kernel, _)| kernel.farewells())
+            .map(|it| (self.route(&it).0, it))
+            .collect()
     }
 
-    /// Stops all processes for a debugger. Returns the number of each, with its real process id. The run cannot continue.
+    /// Stops all processes for a debugger. Returns the number of each, with its real process id.
+    /// The run cannot continue.
     #[must_use]
     pub fn release(&self) -> Vec<(u8, i32)> {
-        self.processes.borrow_mut().iter_mut().filter_map(|(number, (kernel, _))| Some((*number, kernel.release()?))).collect()
+        self.processes
+            .borrow_mut()
+            .iter_mut()
+            .filter_map(|(number, (kernel, _))| Some((*number, kernel.release()?)))
+            .collect()
     }
 
     fn start(&mut self, number: u8, command: Command, now_ns: u64, out: &mut Effects<Self>) {
@@ -118,20 +130,40 @@ impl Machine {
         let (host, address, listing, starts) = if number == SERVER {
             (name_of(config.node), address_of(config.node), config.listing.clone(), 0)
         } else {
-            let (disk, starts) = self.clients.entry(number).or_insert_with(|| (config.disk.clone(), 0));
+            let (disk, starts) =
+                self.clients.entry(number).or_insert_with(|| (config.disk.clone(), 0));
             *starts += 1;
             (format!("client{number}"), Ipv4Addr::new(127, 1, 1, number), disk.inodes(), *starts)
         };
-        let (wall_ns, stormy_ns) = (config.wall_ns + elapsed_ns, config.stormy_ns.saturating_sub(elapsed_ns));
+        let (wall_ns, stormy_ns) =
+            (config.wall_ns + elapsed_ns, config.stormy_ns.saturating_sub(elapsed_ns));
         let entropy = mix(self.boot.entropy, number.into(), starts, 0, 0);
-        match Kernel::new(command, Start { host, address, nodes: config.nodes, entropy, now_ns, wall_ns, stormy_ns, listing }) {
+        match Kernel::new(
+            command,
+            Start {
+                host,
+                address,
+                nodes: config.nodes,
+                entropy,
+                now_ns,
+                wall_ns,
+                stormy_ns,
+                listing,
+            },
+        ) {
             Ok(kernel) => drop(self.processes.get_mut().insert(number, (kernel, now_ns))),
             Err(exit) => out.observe(Report::Ended(number, exit, Vec::new())),
         }
     }
 
     /// Gives a process an input, and lets it run. Returns false if there is no such process.
-    fn run(&mut self, number: u8, now_ns: u64, out: &mut Effects<Self>, input: &mut dyn FnMut(&mut Kernel)) -> bool {
+    fn run(
+        &mut self,
+        number: u8,
+        now_ns: u64,
+        out: &mut Effects<Self>,
+        input: &mut dyn FnMut(&mut Kernel),
+    ) -> bool {
         let mut processes = self.processes.borrow_mut();
         let Some((kernel, deadline_ns)) = processes.get_mut(&number) else { return false };
         kernel.now_ns = now_ns;
@@ -139,7 +171,9 @@ impl Machine {
         kernel.run();
         for output in std::mem::take(&mut kernel.outputs) {
             match output {
-                Output::Send(message) => out.push(Effect::Send { to: self.route(&message).0, message }),
+                Output::Send(message) => {
+                    out.push(Effect::Send { to: self.route(&message).0, message })
+                }
                 Output::Disk(seq, what) => match self.clients.get_mut(&number) {
                     Some((disk, _)) => {
                         let mut next = Some(Output::Disk(seq, what));
@@ -148,13 +182,18 @@ impl Machine {
                             next = kernel.outputs.pop();
                         }
                     }
-                    None => out.push(Effect::Disk { op: OpId { boot: self.boot.number, seq }, what }),
+                    None => {
+                        out.push(Effect::Disk { op: OpId { boot: self.boot.number, seq }, what })
+                    }
                 },
                 Output::Line(line) => {
                     let role = self.role_in(&line).filter(|_| number == SERVER);
                     // A page takes a later report of the recovery for the end of that role.
                     self.was_idle |= role.is_some();
-                    [Report::Line(number, line)].into_iter().chain(role).for_each(|report| out.observe(report));
+                    [Report::Line(number, line)]
+                        .into_iter()
+                        .chain(role)
+                        .for_each(|report| out.observe(report));
                 }
                 Output::Listens(address) => out.observe(Report::Listens(number, address)),
                 Output::Exit(exit) => {
@@ -194,9 +233,15 @@ impl Machine {
     fn execute(&mut self, request: Request, now_ns: u64, out: &mut Effects<Self>) {
         match request {
             Request::Start(number, command) => {
-                let farewells =
-                    self.processes.get_mut().remove(&number).map(|(kernel, _)| kernel.farewells()).unwrap_or_default();
-                farewells.into_iter().for_each(|message| out.push(Effect::Send { to: self.route(&message).0, message }));
+                let farewells = self
+                    .processes
+                    .get_mut()
+                    .remove(&number)
+                    .map(|(kernel, _)| kernel.farewells())
+                    .unwrap_or_default();
+                farewells.into_iter().for_each(|message| {
+                    out.push(Effect::Send { to: self.route(&message).0, message })
+                });
                 self.start(number, command, now_ns, out);
             }
             Request::Stop => {
@@ -204,8 +249,14 @@ impl Machine {
                 self.kills_at_ns = self.kills_at_ns.min(now_ns + GRACE_NS);
                 self.run(SERVER, now_ns, out, &mut |kernel| kernel.signal(None, signal));
             }
-            Request::StepClock(by_ns) => _ = self.run(SERVER, now_ns, out, &mut |kernel| kernel.step_wall_clock(by_ns)),
-            Request::Reset(with) => _ = self.run(SERVER, now_ns, out, &mut |kernel| kernel.reset_connections(address_of(with))),
+            Request::StepClock(by_ns) => {
+                _ = self.run(SERVER, now_ns, out, &mut |kernel| kernel.step_wall_clock(by_ns))
+            }
+            Request::Reset(with) => {
+                _ = self.run(SERVER, now_ns, out, &mut |kernel| {
+                    kernel.reset_connections(address_of(with))
+                })
+            }
         }
     }
 }
@@ -220,42 +271,66 @@ impl Process for Machine {
 
     fn boot(mut config: Config, boot: Boot, out: &mut Effects<Self>) -> Self {
         let command = config.command.take();
-        let mut machine =
-            Self { config, boot, processes: RefCell::default(), clients: BTreeMap::new(), was_idle: false, kills_at_ns: NEVER };
+        let mut machine = Self {
+            config,
+            boot,
+            processes: RefCell::default(),
+            clients: BTreeMap::new(),
+            was_idle: false,
+            kills_at_ns: NEVER,
+        };
         if let Some(command) = command {
             machine.start(SERVER, command, boot.now.0, out);
         }
         machine
     }
 
-    fn handle(&mut self, LocalTime(now_ns): LocalTime, input: Input<Self>, out: &mut Effects<Self>) {
+    fn handle(
+        &mut self,
+        LocalTime(now_ns): LocalTime,
+        input: Input<Self>,
+        out: &mut Effects<Self>,
+    ) {
         match input {
             Input::Timer if self.kills_at_ns <= now_ns => {
                 _ = self.run(SERVER, now_ns, out, &mut |kernel| kernel.signal(None, SIGKILL))
             }
             Input::Timer => {
-                let due = self.processes.get_mut().iter().find(|(_, (_, deadline_ns))| *deadline_ns <= now_ns);
+                let due = self
+                    .processes
+                    .get_mut()
+                    .iter()
+                    .find(|(_, (_, deadline_ns))| *deadline_ns <= now_ns);
                 if let Some((&number, _)) = due {
                     self.run(number, now_ns, out, &mut |_| {});
                 }
             }
             Input::Message { from, message } => {
-                if !self.run(self.route(&message).1, now_ns, out, &mut |kernel| kernel.take_segment(&message))
-                    && let Some(message) = message.refusal()
+                if !self.run(self.route(&message).1, now_ns, out, &mut |kernel| {
+                    kernel.take_segment(&message)
+                }) && let Some(message) = message.refusal()
                 {
                     out.push(Effect::Send { to: from, message });
                 }
             }
             Input::DiskDone { op, result } => {
-                _ = self.run(SERVER, now_ns, out, &mut |kernel| kernel.disk_done(op.seq, result.clone()))
+                _ = self.run(SERVER, now_ns, out, &mut |kernel| {
+                    kernel.disk_done(op.seq, result.clone())
+                })
             }
             Input::Request { request, .. } => self.execute(request, now_ns, out),
-            Input::Requests(orders) => orders.into_iter().for_each(|(_, request)| self.execute(request, now_ns, out)),
+            Input::Requests(orders) => {
+                orders.into_iter().for_each(|(_, request)| self.execute(request, now_ns, out))
+            }
         }
     }
 
     fn deadline(&self) -> Option<LocalTime> {
-        let first_ns = self.processes.borrow().values().fold(self.kills_at_ns, |first, (_, deadline_ns)| first.min(*deadline_ns));
+        let first_ns = self
+            .processes
+            .borrow()
+            .values()
+            .fold(self.kills_at_ns, |first, (_, deadline_ns)| first.min(*deadline_ns));
         (first_ns < NEVER).then_some(LocalTime(first_ns))
     }
 }
@@ -285,7 +360,9 @@ impl Described for Machine {
 
     fn observation(report: &Report) -> impl fmt::Display {
         match report {
-            Report::Line(number, line) => format!("{}prints: {}", subject(*number), line.replace(char::is_control, " ")),
+            Report::Line(number, line) => {
+                format!("{}prints: {}", subject(*number), line.replace(char::is_control, " "))
+            }
             Report::Role(role, 0) => format!("is {role}"),
             Report::Role(role, term) => format!("is {role} of term {term}"),
             Report::Listens(number, address) => format!("{}listens on {address}", subject(*number)),
@@ -299,7 +376,11 @@ impl Described for Machine {
             Report::Role(role, term) => Gist::Role(*role, *term),
             Report::Idle => Gist::Recovered(0, (0, 0)),
             // A story has the operations in other words, except that a client gives one up.
-            Report::Line(_, line) if line.contains("\"type\"") && !line.contains("\"info\"") && line.contains("\"f\"") => {
+            Report::Line(_, line)
+                if line.contains("\"type\"")
+                    && !line.contains("\"info\"")
+                    && line.contains("\"f\"") =>
+            {
                 Gist::Routine
             }
             Report::Line(..) => Gist::Printed,
@@ -312,8 +393,12 @@ impl Described for Machine {
     }
 
     fn view(&self, _: Option<LocalTime>) -> Option<View> {
-        let lines =
-            Vec::from_iter(self.processes.borrow().iter().map(|(number, (kernel, _))| subject(*number) + &kernel.describe()));
+        let lines = Vec::from_iter(
+            self.processes
+                .borrow()
+                .iter()
+                .map(|(number, (kernel, _))| subject(*number) + &kernel.describe()),
+        );
         Some(View { fields: [("threads", lines.clone())].into_iter().collect(), lines })
     }
 }

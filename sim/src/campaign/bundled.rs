@@ -21,7 +21,8 @@ pub fn key_value() -> &'static dyn AnySystem {
     &KeyValue
 }
 
-/// The system of a plan. Handles bring their driver along, so they need no other arena than the world.
+/// The system of a plan. Handles bring their driver along, so they need no other arena than the
+/// world.
 fn chosen(plan: &Plan, how: How) -> (&'static dyn AnySystem, How) {
     match PlanExtras::of(plan).deployment {
         Some(_) => (squall_handles::key_value(), How { arena: ArenaKind::World, ..how }),
@@ -34,7 +35,12 @@ impl AnySystem for KeyValue {
         true
     }
 
-    fn judge_with_account(&self, plan: Arc<Plan>, how: How, failed: &dyn Fn(&Ran)) -> Result<Accounted, SettingsError> {
+    fn judge_with_account(
+        &self,
+        plan: Arc<Plan>,
+        how: How,
+        failed: &dyn Fn(&Ran),
+    ) -> Result<Accounted, SettingsError> {
         let (system, how) = chosen(&plan, how);
         system.judge_with_account(plan, how, failed)
     }
@@ -50,7 +56,13 @@ impl AnySystem for KeyValue {
         system.follow(plan, how, steering, follower)
     }
 
-    fn walk(&self, plan: &Arc<Plan>, how: How, part: Part, told: &mut dyn FnMut(u64, &Walk)) -> Result<Walk, SettingsError> {
+    fn walk(
+        &self,
+        plan: &Arc<Plan>,
+        how: How,
+        part: Part,
+        told: &mut dyn FnMut(u64, &Walk),
+    ) -> Result<Walk, SettingsError> {
         let (system, how) = chosen(plan, how);
         system.walk(plan, how, part, told)
     }

@@ -1,8 +1,9 @@
 //! An exploration decides which runs come next, from the sums of all runs before.
 //!
-//! It continues in generations. The base seed, the scenarios and the sums of earlier generations decide the runs of the next one. So
-//! neither the number of workers nor the order in which runs end can change a plan. A scenario whose runs lately showed something new
-//! gets more runs, and each scenario keeps a few. Not here: running ([`super::sweep`]), budgets and files.
+//! It continues in generations. The base seed, the scenarios and the sums of earlier generations
+//! decide the runs of the next one. So neither the number of workers nor the order in which runs
+//! end can change a plan. A scenario whose runs lately showed something new gets more runs, and
+//! each scenario keeps a few. Not here: running ([`super::sweep`]), budgets and files.
 
 use std::collections::BTreeSet;
 
@@ -15,16 +16,19 @@ use super::turns::{HANDLES_ONE_IN, has_handles, is_general};
 use crate::entropy::v1::mix;
 use crate::scenario::{GENERAL, Mark};
 
-/// The number of runs of a generation. Workers wait for each other at its end, so it should last some seconds.
+/// The number of runs of a generation. Workers wait for each other at its end, so it should last
+/// some seconds.
 const RUNS: u64 = 512;
 
-/// The fewest runs of a generation for each scenario, on average. Only many scenarios make a generation longer.
+/// The fewest runs of a generation for each scenario, on average. Only many scenarios make a
+/// generation longer.
 const RUNS_PER_SCENARIO: u64 = 4;
 
 /// So many runs of `general` cost as much as one run of another scenario.
 const GENERAL_RUNS: u64 = 3;
 
-/// The novelty that each scenario is credited with, so that the shares become even when nothing is new any more.
+/// The novelty that each scenario is credited with, so that the shares become even when nothing is
+/// new any more.
 const CREDIT: u64 = 100;
 
 /// The runs of a scenario after which a mark counts as missing.
@@ -33,7 +37,8 @@ pub const RUNS_TO_MISS: u64 = 128;
 /// One of so many runs of a scenario is run twice, to compare the two.
 const TWICE_ONE_IN: u64 = 64;
 
-/// The distance between the first seeds of two scenarios. One seed would give all of them the same arena, and alike settings.
+/// The distance between the first seeds of two scenarios. One seed would give all of them the same
+/// arena, and alike settings.
 const SEEDS_APART: u64 = 1_000_000_000;
 
 /// Seeds below this one are short enough to be typed.
@@ -65,7 +70,8 @@ pub struct Explored {
     pub swarm: bool,
     /// The number of its runs in complete generations.
     pub runs: u64,
-    /// New findings per 1,000 runs. The last generation counts half, the one before a quarter, and so on.
+    /// New findings per 1,000 runs. The last generation counts half, the one before a quarter, and
+    /// so on.
     pub novelty: u64,
     /// The number of findings after the last complete generation.
     pub known: u64,
@@ -83,13 +89,24 @@ impl Explored {
     #[must_use]
     pub fn new(name: String, text_hash: String, swarm: bool) -> Self {
         let (ended, findings) = (BTreeSet::new(), Findings::default());
-        Self { name, text_hash, swarm, runs: 0, novelty: 0, known: 0, ended, findings, sought: Vec::new() }
+        Self {
+            name,
+            text_hash,
+            swarm,
+            runs: 0,
+            novelty: 0,
+            known: 0,
+            ended,
+            findings,
+            sought: Vec::new(),
+        }
     }
 
     /// The marks that it should have reached by now, and has not.
     #[must_use]
     pub fn missing(&self) -> Vec<Mark> {
-        let is_missing = |mark: &Mark| self.runs_ended() >= RUNS_TO_MISS && !self.findings.has_reached(*mark);
+        let is_missing =
+            |mark: &Mark| self.runs_ended() >= RUNS_TO_MISS && !self.findings.has_reached(*mark);
         self.sought.iter().copied().filter(is_missing).collect()
     }
 
@@ -125,25 +142,32 @@ impl Exploration {
         jobs
     }
 
-    /// Adds the findings of a job that has ended. Returns true if they are new. `None` if the job is not one of
-    /// [`Self::jobs`], and nothing was added.
+    /// Adds the findings of a job that has ended. Returns true if they are new. `None` if the job
+    /// is not one of [`Self::jobs`], and nothing was added.
     pub fn add(&mut self, job: &Job, findings: &Findings) -> Option<bool> {
         let shares = self.shares();
         let share = *shares.get(job.scenario)?;
-        let turn = job.seed.wrapping_sub(self.job(job.scenario, 0).seed) / u64::from(self.shard.count());
+        let turn =
+            job.seed.wrapping_sub(self.job(job.scenario, 0).seed) / u64::from(self.shard.count());
         let is_planned = turn < share && self.job(job.scenario, turn).seed == job.seed;
         if !is_planned || !self.scenarios[job.scenario].ended.insert(job.seed) {
             return None;
         }
         let is_new = self.scenarios[job.scenario].findings.add(findings);
-        if self.scenarios.iter().zip(shares).all(|(scenario, share)| scenario.ended.len() as u64 >= share) {
+        if self
+            .scenarios
+            .iter()
+            .zip(shares)
+            .all(|(scenario, share)| scenario.ended.len() as u64 >= share)
+        {
             self.scenarios.iter_mut().for_each(Explored::end_generation);
             self.generations = self.generations.saturating_add(1);
         }
         Some(is_new)
     }
 
-    /// Adds the runs of another shard with the same scenarios. The sum is for a summary, and has no next generation.
+    /// Adds the runs of another shard with the same scenarios. The sum is for a summary, and has no
+    /// next generation.
     pub fn merge(&mut self, other: &Self) {
         for (scenario, other) in self.scenarios.iter_mut().zip(&other.scenarios) {
             scenario.runs = scenario.runs.saturating_add(other.runs);
@@ -168,8 +192,8 @@ impl Exploration {
         all
     }
 
-    /// All jobs of the present generation. The runs of each scenario are spread evenly, so that a generation that is cut short
-    /// has kept to the shares.
+    /// All jobs of the present generation. The runs of each scenario are spread evenly, so that a
+    /// generation that is cut short has kept to the shares.
     fn generation(&self) -> Vec<Job> {
         let shares = self.shares();
         let count = shares.len() as u64;
@@ -182,40 +206,61 @@ impl Exploration {
         jobs.into_iter().map(|(_, job)| job).collect()
     }
 
-    /// The job of a turn. Shards count the seeds of a scenario in steps of their number, so no two have a seed in common.
+    /// The job of a turn. Shards count the seeds of a scenario in steps of their number, so no two
+    /// have a seed in common.
     fn job(&self, scenario: usize, turn: u64) -> Job {
         let run = self.scenarios[scenario].runs.wrapping_add(turn);
-        let step = run.wrapping_mul(self.shard.count().into()).wrapping_add(u64::from(self.shard.number()) - 1);
-        // The base seed is mixed, or hunts with the base seeds 1 and 2 would have nearly all runs in common.
-        let first = mix(self.base_seed, 0, 0, 0, 0) % FIRST_SEED_END + SEEDS_APART * scenario as u64;
+        let step = run
+            .wrapping_mul(self.shard.count().into())
+            .wrapping_add(u64::from(self.shard.number()) - 1);
+        // The base seed is mixed, or hunts with the base seeds 1 and 2 would have nearly all runs
+        // in common.
+        let first =
+            mix(self.base_seed, 0, 0, 0, 0) % FIRST_SEED_END + SEEDS_APART * scenario as u64;
         let seed = first.wrapping_add(step);
-        Job { scenario, seed, twice: run.wrapping_add(scenario as u64).is_multiple_of(TWICE_ONE_IN) }
+        Job {
+            scenario,
+            seed,
+            twice: run.wrapping_add(scenario as u64).is_multiple_of(TWICE_ONE_IN),
+        }
     }
 
-    /// The number of runs of each scenario in the present generation: one for each, and the others by weight. Runs in search
-    /// of a mark come on top. A general scenario gets as much time as all others of its system together. Further runs give
-    /// handles their share.
+    /// The number of runs of each scenario in the present generation: one for each, and the others
+    /// by weight. Runs in search of a mark come on top. A general scenario gets as much time as all
+    /// others of its system together. Further runs give handles their share.
     fn shares(&self) -> Vec<u64> {
         let mut shares = self.weighted_shares();
         let mut double = |handles: bool| {
-            let system = || (0..shares.len()).filter(|at| has_handles(&self.scenarios[*at].name) == handles);
+            let system =
+                || (0..shares.len()).filter(|at| has_handles(&self.scenarios[*at].name) == handles);
             let general = system().find(|at| is_general(&self.scenarios[*at].name))?;
             let others = system().map(|at| shares[at]).sum::<u64>() - shares[general];
             shares[general] = shares[general].max(others);
             Some((general, others + shares[general]))
         };
-        if let (Some((bare, bare_runs)), Some((handles, handle_runs))) = (double(false), double(true)) {
-            // The general scenario gets every other missing run. The rest go round, and one with `swarm: true` gets three in each
-            // round.
-            let is_other = |(at, scenario): &(usize, &Explored)| *at != handles && has_handles(&scenario.name);
-            let turns = |(at, scenario): (usize, &Explored)| std::iter::repeat_n(at, if scenario.swarm { 3 } else { 1 });
-            let mut others = self.scenarios.iter().enumerate().filter(is_other).flat_map(turns).cycle();
+        if let (Some((bare, bare_runs)), Some((handles, handle_runs))) =
+            (double(false), double(true))
+        {
+            // The general scenario gets every other missing run. The rest go round, and one with
+            // `swarm: true` gets three in each round.
+            let is_other =
+                |(at, scenario): &(usize, &Explored)| *at != handles && has_handles(&scenario.name);
+            let turns = |(at, scenario): (usize, &Explored)| {
+                std::iter::repeat_n(at, if scenario.swarm { 3 } else { 1 })
+            };
+            let mut others =
+                self.scenarios.iter().enumerate().filter(is_other).flat_map(turns).cycle();
             for run in 0..(bare_runs / (HANDLES_ONE_IN - 1)).saturating_sub(handle_runs) {
-                shares[if run.is_multiple_of(2) { handles } else { others.next().unwrap_or(handles) }] += 1;
+                shares[if run.is_multiple_of(2) {
+                    handles
+                } else {
+                    others.next().unwrap_or(handles)
+                }] += 1;
             }
             shares[bare] += (handle_runs * (HANDLES_ONE_IN - 1)).saturating_sub(bare_runs);
         }
-        let cheap = shares.iter_mut().zip(&self.scenarios).filter(|(_, scenario)| scenario.name == GENERAL);
+        let cheap =
+            shares.iter_mut().zip(&self.scenarios).filter(|(_, scenario)| scenario.name == GENERAL);
         cheap.for_each(|(share, _)| *share *= GENERAL_RUNS);
         shares
     }
@@ -231,7 +276,8 @@ impl Exploration {
             below += weight;
             1 + u64::try_from(below * spare / all - before).unwrap_or(0)
         };
-        // A part of the engine that does nothing breaks no rule. Only a missing mark shows it, so the search for one is quick.
+        // A part of the engine that does nothing breaks no rule. Only a missing mark shows it, so
+        // the search for one is quick.
         let seeks = |scenario: &Explored| {
             if scenario.sought.is_empty() {
                 0
@@ -239,16 +285,25 @@ impl Exploration {
                 scenario.runs.saturating_mul(7).min(RUNS_TO_MISS.saturating_sub(scenario.runs))
             }
         };
-        weights.iter().map(share).zip(&self.scenarios).map(|(share, scenario)| share.max(seeks(scenario))).collect()
+        weights
+            .iter()
+            .map(share)
+            .zip(&self.scenarios)
+            .map(|(share, scenario)| share.max(seeks(scenario)))
+            .collect()
     }
 
-    /// The weight of each scenario. If nothing is new, scenarios with `swarm: true` get half of all runs, as in
-    /// [`super::turns`].
+    /// The weight of each scenario. If nothing is new, scenarios with `swarm: true` get half of all
+    /// runs, as in [`super::turns`].
     fn weights(&self) -> Vec<u128> {
         let swarms = self.scenarios.iter().filter(|scenario| scenario.swarm).count() as u64;
         let others = self.scenarios.len() as u64 - swarms;
-        let credit = |swarm: bool| if swarm { CREDIT * (others / swarms.max(1)).max(1) } else { CREDIT };
-        self.scenarios.iter().map(|scenario| u128::from(credit(scenario.swarm)) + u128::from(scenario.novelty)).collect()
+        let credit =
+            |swarm: bool| if swarm { CREDIT * (others / swarms.max(1)).max(1) } else { CREDIT };
+        self.scenarios
+            .iter()
+            .map(|scenario| u128::from(credit(scenario.swarm)) + u128::from(scenario.novelty))
+            .collect()
     }
 }
 
@@ -261,17 +316,25 @@ mod tests {
     /// Three scenarios. The last one has `swarm: true`.
     fn exploration(base_seed: u64, shard: &str) -> Exploration {
         let scenario = |name: &str, swarm| Explored::new(name.to_owned(), String::new(), swarm);
-        let scenarios = vec![scenario("one", false), scenario("two", false), scenario("swarm", true)];
+        let scenarios =
+            vec![scenario("one", false), scenario("two", false), scenario("swarm", true)];
         Exploration::new(base_seed, shard.parse().expect("a shard"), scenarios)
     }
 
     fn features(names: &[String]) -> Findings {
-        Findings { features: names.iter().map(|name| (name.clone(), 1)).collect(), causes: BTreeMap::new() }
+        Findings {
+            features: names.iter().map(|name| (name.clone(), 1)).collect(),
+            causes: BTreeMap::new(),
+        }
     }
 
     /// Runs of the scenario `two` are always new. Those of the others have one of five features.
     fn run(job: &Job) -> Findings {
-        features(&[if job.scenario == 1 { format!("new {}", job.seed) } else { format!("old {}", job.seed % 5) }])
+        features(&[if job.scenario == 1 {
+            format!("new {}", job.seed)
+        } else {
+            format!("old {}", job.seed % 5)
+        }])
     }
 
     fn add_all(exploration: &mut Exploration, jobs: impl IntoIterator<Item = Job>) {
@@ -287,17 +350,27 @@ mod tests {
 
     #[test]
     fn a_mark_is_sought_until_it_is_reached_or_missing() {
-        let seeking = |n: u64| Explored { sought: vec![Mark::Busy], ..Explored::new(n.to_string(), String::new(), false) };
-        let mut exploration = Exploration::new(7, Shard::default(), (0..128).map(seeking).collect());
+        let seeking = |n: u64| Explored {
+            sought: vec![Mark::Busy],
+            ..Explored::new(n.to_string(), String::new(), false)
+        };
+        let mut exploration =
+            Exploration::new(7, Shard::default(), (0..128).map(seeking).collect());
         for runs in [4, 32, RUNS_TO_MISS] {
             assert_eq!(exploration.scenarios[0].missing(), []);
             for job in exploration.jobs() {
-                exploration.add(&job, &features(&[if job.scenario == 0 { "other" } else { "mark busy" }.to_owned()]));
+                exploration.add(
+                    &job,
+                    &features(&[if job.scenario == 0 { "other" } else { "mark busy" }.to_owned()]),
+                );
             }
             assert_eq!(exploration.scenarios[0].runs, runs);
         }
         assert_eq!(exploration.scenarios[0].missing(), [Mark::Busy]);
-        assert_eq!((exploration.scenarios[1].runs, exploration.scenarios[1].missing()), (12, Vec::new()));
+        assert_eq!(
+            (exploration.scenarios[1].runs, exploration.scenarios[1].missing()),
+            (12, Vec::new())
+        );
     }
 
     #[test]
@@ -312,7 +385,9 @@ mod tests {
             assert_eq!(one, other);
         }
         assert_eq!(one.runs(), 5 * RUNS);
-        let seeds = |base_seed| exploration(base_seed, "1/1").jobs().iter().map(|job| job.seed).collect::<BTreeSet<_>>();
+        let seeds = |base_seed| {
+            exploration(base_seed, "1/1").jobs().iter().map(|job| job.seed).collect::<BTreeSet<_>>()
+        };
         assert!(seeds(7).is_disjoint(&seeds(8)));
     }
 
@@ -350,21 +425,37 @@ mod tests {
 
     #[test]
     fn the_general_scenario_has_three_quarters_of_each_part_of_a_generation() {
-        let named = |n: u64| Explored::new(if n == 9 { GENERAL.to_owned() } else { n.to_string() }, String::new(), n < 10);
+        let named = |n: u64| {
+            Explored::new(
+                if n == 9 { GENERAL.to_owned() } else { n.to_string() },
+                String::new(),
+                n < 10,
+            )
+        };
         let jobs = Exploration::new(7, Shard::default(), (0..150).map(named).collect()).jobs();
         for part in [&jobs[..], &jobs[..100]] {
-            assert!(part.iter().filter(|job| job.scenario == 9).count().abs_diff(part.len() * 3 / 4) <= 4);
+            assert!(
+                part.iter().filter(|job| job.scenario == 9).count().abs_diff(part.len() * 3 / 4)
+                    <= 4
+            );
         }
     }
 
     #[test]
     fn handles_have_their_share_of_each_part_of_a_generation() {
         let names = ["general".to_owned(), "handles/general".to_owned()].into_iter();
-        let names = names.chain((2..150).map(|n| if n < 12 { format!("handles/{n}") } else { n.to_string() }));
-        let jobs =
-            Exploration::new(7, Shard::default(), names.map(|name| Explored::new(name, String::new(), false)).collect()).jobs();
+        let names = names
+            .chain((2..150).map(|n| if n < 12 { format!("handles/{n}") } else { n.to_string() }));
+        let jobs = Exploration::new(
+            7,
+            Shard::default(),
+            names.map(|name| Explored::new(name, String::new(), false)).collect(),
+        )
+        .jobs();
         assert!((2..12).all(|at| jobs.iter().filter(|job| job.scenario == at).count() > 8));
-        let runs_of = |scenarios: std::ops::Range<usize>| jobs.iter().filter(|job| scenarios.contains(&job.scenario)).count();
+        let runs_of = |scenarios: std::ops::Range<usize>| {
+            jobs.iter().filter(|job| scenarios.contains(&job.scenario)).count()
+        };
         assert!(runs_of(1..2) >= runs_of(2..12), "the general scenario has half of them");
         for part in [&jobs[..], &jobs[..200]] {
             let handles = part.iter().filter(|job| (1..12).contains(&job.scenario)).count() as u64;
@@ -402,10 +493,17 @@ mod tests {
 
     #[test]
     fn many_scenarios_make_a_generation_longer() {
-        let scenarios = (0..1000).map(|n| Explored::new(n.to_string(), String::new(), n % 100 == 0)).collect();
+        let scenarios =
+            (0..1000).map(|n| Explored::new(n.to_string(), String::new(), n % 100 == 0)).collect();
         let jobs = Exploration::new(7, Shard::default(), scenarios).jobs();
-        assert_eq!((jobs.len(), jobs.iter().map(|job| job.scenario).collect::<BTreeSet<_>>().len()), (4000, 1000));
+        assert_eq!(
+            (jobs.len(), jobs.iter().map(|job| job.scenario).collect::<BTreeSet<_>>().len()),
+            (4000, 1000)
+        );
         let swarms = |jobs: &[Job]| jobs.iter().filter(|job| job.scenario % 100 == 0).count();
-        assert!((swarms(&jobs[..400]) * 10).abs_diff(swarms(&jobs)) < 200, "the first tenth keeps to the shares");
+        assert!(
+            (swarms(&jobs[..400]) * 10).abs_diff(swarms(&jobs)) < 200,
+            "the first tenth keeps to the shares"
+        );
     }
 }

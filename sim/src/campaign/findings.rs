@@ -1,6 +1,8 @@
-//! Findings: the features of runs, and their failures by cause. The order in which runs are added does not matter.
+//! Findings: the features of runs, and their failures by cause. The order in which runs are added
+//! does not matter.
 //!
-//! Features tell new behaviour from known behaviour. Not here: the use that is made of them ([`super::exploration`]).
+//! Features tell new behaviour from known behaviour. Not here: the use that is made of them
+//! ([`super::exploration`]).
 
 use std::collections::BTreeMap;
 
@@ -20,8 +22,8 @@ const MARK: &str = "mark ";
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Findings {
-    /// The orders of magnitude of the counts that runs had, by name: bit 0 stands for 1, bit 1 for 2 and 3, bit 2 for 4 to 7, and
-    /// so on. Each bit is a feature.
+    /// The orders of magnitude of the counts that runs had, by name: bit 0 stands for 1, bit 1 for
+    /// 2 and 3, bit 2 for 4 to 7, and so on. Each bit is a feature.
     pub features: BTreeMap<String, u64>,
     /// Failures by cause.
     pub causes: BTreeMap<String, Alike>,
@@ -61,7 +63,10 @@ impl Findings {
     /// The findings of one run. `replay` is the command that runs it again.
     #[must_use]
     pub fn of(judged: &Judged, replay: &str) -> Self {
-        let cause = judged.failure.as_ref().map(|failure| of_released_message(failure.property, &failure.message));
+        let cause = judged
+            .failure
+            .as_ref()
+            .map(|failure| of_released_message(failure.property, &failure.message));
         Self::with_cause(judged, cause.as_ref(), replay)
     }
 
@@ -89,7 +94,10 @@ impl Findings {
             *self.features.entry(name.clone()).or_default() |= magnitudes;
         }
         for (cause, alike) in &other.causes {
-            self.causes.entry(cause.clone()).and_modify(|known| known.add(alike)).or_insert_with(|| alike.clone());
+            self.causes
+                .entry(cause.clone())
+                .and_modify(|known| known.add(alike))
+                .or_insert_with(|| alike.clone());
         }
         known < self.count()
     }
@@ -97,7 +105,8 @@ impl Findings {
     /// The number of features and causes.
     #[must_use]
     pub fn count(&self) -> u64 {
-        self.features.values().map(|magnitudes| u64::from(magnitudes.count_ones())).sum::<u64>() + self.causes.len() as u64
+        self.features.values().map(|magnitudes| u64::from(magnitudes.count_ones())).sum::<u64>()
+            + self.causes.len() as u64
     }
 
     /// The number of marks that were reached.
@@ -139,9 +148,11 @@ fn features(outcome: &Outcome) -> BTreeMap<String, u64> {
         ("no core", u64::from(outcome.unavailable)),
     ];
     let counts = counts.into_iter().map(|(name, count)| (name.to_owned(), count));
-    let marks = outcome.marks.iter().map(|(mark, count)| (format!("{MARK}{}", mark.name()), *count));
+    let marks =
+        outcome.marks.iter().map(|(mark, count)| (format!("{MARK}{}", mark.name()), *count));
     let faults = outcome.faults.iter().map(|(kind, count)| (format!("fault {kind}"), *count));
-    let suppressed = outcome.suppressed.iter().map(|(kind, count)| (format!("suppressed {kind}"), *count));
+    let suppressed =
+        outcome.suppressed.iter().map(|(kind, count)| (format!("suppressed {kind}"), *count));
     let some = counts.chain(marks).chain(faults).chain(suppressed).filter(|(_, count)| *count > 0);
     some.map(|(name, count)| (name, magnitude(count))).collect()
 }
@@ -162,21 +173,28 @@ mod tests {
     use crate::scenario::Scenario;
 
     fn findings(more: &str, seed: u64) -> Findings {
-        let text = format!(r#"Scenario(nodes: 3, safety: "600ms", clients: [Kv(count: 2)], {more})"#);
+        let text =
+            format!(r#"Scenario(nodes: 3, safety: "600ms", clients: [Kv(count: 2)], {more})"#);
         let scenario = Scenario::parse("brief.ron", &text).expect("a valid scenario");
-        let judged = judge(Arc::new(Plan::draw("brief", &scenario, seed)), &KvSubject, How::default()).expect("valid settings");
+        let judged =
+            judge(Arc::new(Plan::draw("brief", &scenario, seed)), &KvSubject, How::default())
+                .expect("valid settings");
         Findings::of(&judged, &format!("again {seed}"))
     }
 
     #[test]
     fn a_run_has_features_and_the_same_run_has_no_new_ones() {
         let plain = findings("", 1);
-        assert!(plain.marks() > 0 && plain.features.contains_key("leaders") && plain.causes.is_empty(), "{plain:?}");
+        assert!(
+            plain.marks() > 0 && plain.features.contains_key("leaders") && plain.causes.is_empty(),
+            "{plain:?}"
+        );
         let mut all = Findings::default();
         assert!(all.add(&plain));
         assert!(!all.add(&plain));
         assert_eq!(all, plain);
-        let killed = findings(r#"faults: [(when: At("300ms"), lasts: "100ms", what: Kill(Any))]"#, 1);
+        let killed =
+            findings(r#"faults: [(when: At("300ms"), lasts: "100ms", what: Kill(Any))]"#, 1);
         assert!(killed.features.contains_key("fault kill") && all.add(&killed), "{killed:?}");
     }
 
@@ -191,8 +209,15 @@ mod tests {
         assert_eq!(all, backwards);
         let (cause, alike) = all.causes.first_key_value().expect("a failure");
         assert_eq!((all.causes.len(), alike.runs, all.failed()), (1, 4, 4), "{all:?}");
-        assert_eq!((cause.as_str(), alike.verdict), ("expect: found a run that passed, expected a stall", Verdict::Liveness));
-        let fewest = failed.iter().flat_map(|one| one.causes.values()).map(|alike| alike.simplest.events).min();
+        assert_eq!(
+            (cause.as_str(), alike.verdict),
+            ("expect: found a run that passed, expected a stall", Verdict::Liveness)
+        );
+        let fewest = failed
+            .iter()
+            .flat_map(|one| one.causes.values())
+            .map(|alike| alike.simplest.events)
+            .min();
         assert_eq!(Some(alike.simplest.events), fewest);
     }
 

@@ -16,11 +16,15 @@ use crate::run::settings::SettingsError;
 use crate::scenario::{Source, bundled};
 use crate::seeds::record::Record;
 
-/// Scenarios that are about one mutant only. They do not show how well general scenarios find that one.
-const ABOUT: [(Mutant, &str); 2] = [(Mutant::L01, "figure-8"), (Mutant::M01, "members/unfinished-changes")];
+/// Scenarios that are about one mutant only. They do not show how well general scenarios find that
+/// one.
+const ABOUT: [(Mutant, &str); 2] =
+    [(Mutant::L01, "figure-8"), (Mutant::M01, "members/unfinished-changes")];
 
-/// Faults of a release. Several scenarios script their cases, so only those with `swarm: true` hunt them.
-const RELEASED: [Mutant; 7] = [Mutant::L24, Mutant::L25, Mutant::I01, Mutant::I02, Mutant::I05, Mutant::H01, Mutant::W02];
+/// Faults of a release. Several scenarios script their cases, so only those with `swarm: true` hunt
+/// them.
+const RELEASED: [Mutant; 7] =
+    [Mutant::L24, Mutant::L25, Mutant::I01, Mutant::I02, Mutant::I05, Mutant::H01, Mutant::W02];
 
 /// The target of a hunt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -79,17 +83,21 @@ pub struct Found {
 pub fn hunt(quarry: Quarry, budget: &Budget<'_>) -> Result<Hunted, SettingsError> {
     let is_released = quarry.bug.is_some_and(|bug| RELEASED.contains(&bug));
     let is_script = |source: &Source| {
-        let is_about = ABOUT.iter().any(|(bug, about)| quarry.bug == Some(*bug) && source.name == *about);
+        let is_about =
+            ABOUT.iter().any(|(bug, about)| quarry.bug == Some(*bug) && source.name == *about);
         is_about || is_released && !source.scenario().is_ok_and(|scenario| scenario.swarm)
     };
     let scripts: Vec<Source> = bundled().into_iter().filter(is_script).collect();
     let runs_it = |name: &str| quarry.bug.is_none_or(|bug| bug.is_in_handle() == has_handles(name));
-    let turns = Turns::of(quarry.base_seed, |name| runs_it(name) && scripts.iter().all(|script| script.name != name));
+    let turns = Turns::of(quarry.base_seed, |name| {
+        runs_it(name) && scripts.iter().all(|script| script.name != name)
+    });
     let how = How { arena: quarry.arena, bug: quarry.bug, ..How::default() };
     let (began, mut cpu_ns_apart) = (cpu_ns(), 0);
     let mut hunted = Hunted { found: None, executions: 0, virtual_ns: 0, cpu_ns: 0 };
     while hunted.found.is_none() && hunted.executions < budget.executions_max && !(budget.spent)() {
-        let judged = key_value().judge(Arc::new(turns.plan(hunted.executions)), how, &|_| ())?.judged;
+        let judged =
+            key_value().judge(Arc::new(turns.plan(hunted.executions)), how, &|_| ())?.judged;
         hunted.executions += 1;
         cpu_ns_apart += judged.cpu_ns_apart;
         hunted.virtual_ns += judged.outcome.as_ref().map_or(0, |outcome| outcome.virtual_ns);

@@ -1,6 +1,8 @@
-//! Many runs: a scenario over seeds, several scenarios over several workers, and the sums of their results.
+//! Many runs: a scenario over seeds, several scenarios over several workers, and the sums of their
+//! results.
 //!
-//! The result of a seed depends neither on the number of workers nor on other runs. Begin with [`sweep::Sweep`].
+//! The result of a seed depends neither on the number of workers nor on other runs. Begin with
+//! [`sweep::Sweep`].
 
 mod bundled;
 #[doc(hidden)]

@@ -1,7 +1,8 @@
 //! Pairs of features that have met. Two features that each pass alone may fail together.
 //!
-//! A feature is a kind of fault that took effect, or a setting with another value than its default. Two features meet if one run
-//! has both. Not here: the counts by which a hunt tells new behaviour from known behaviour ([`super::findings`]).
+//! A feature is a kind of fault that took effect, or a setting with another value than its default.
+//! Two features meet if one run has both. Not here: the counts by which a hunt tells new behaviour
+//! from known behaviour ([`super::findings`]).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,8 +28,14 @@ impl Pairs {
     #[must_use]
     pub fn of(judged: &Judged) -> Self {
         let Some(outcome) = &judged.outcome else { return Self::default() };
-        let settings = judged.plan.engine.changed().into_iter().chain((!judged.plan.priorities.is_empty()).then_some(PRIORITY));
-        let settings = settings.filter(|name| !outcome.inexpressible.contains_key(name)).map(setting);
+        let settings = judged
+            .plan
+            .engine
+            .changed()
+            .into_iter()
+            .chain((!judged.plan.priorities.is_empty()).then_some(PRIORITY));
+        let settings =
+            settings.filter(|name| !outcome.inexpressible.contains_key(name)).map(setting);
         Self::among(settings.chain(outcome.faults.keys().map(|kind| fault(kind))).collect())
     }
 
@@ -50,7 +57,8 @@ impl Pairs {
     #[must_use]
     pub fn unused(&self) -> Vec<String> {
         let kinds = What::bare_kinds();
-        let all = Engine::names().into_iter().chain([PRIORITY]).map(setting).chain(kinds.map(fault));
+        let all =
+            Engine::names().into_iter().chain([PRIORITY]).map(setting).chain(kinds.map(fault));
         all.filter(|feature| !self.met.contains_key(feature)).collect()
     }
 
@@ -89,6 +97,9 @@ mod tests {
         let mut pairs = Pairs::among([fault("kill"), setting("database")].into());
         pairs.add(&Pairs::among([fault("pause"), setting("database")].into()));
         assert_eq!((pairs.count(), pairs.unmet()), (2, vec![[fault("kill"), fault("pause")]]));
-        assert!(pairs.unused().contains(&setting("witnesses")) && !pairs.unused().contains(&fault("kill")));
+        assert!(
+            pairs.unused().contains(&setting("witnesses"))
+                && !pairs.unused().contains(&fault("kill"))
+        );
     }
 }

@@ -60,9 +60,13 @@ impl FromStr for Shard {
     type Err = NotAShard;
 
     fn from_str(text: &str) -> Result<Self, NotAShard> {
-        let numbers = text.split_once('/').and_then(|(number, count)| Some((number.parse().ok()?, count.parse().ok()?)));
+        let numbers = text
+            .split_once('/')
+            .and_then(|(number, count)| Some((number.parse().ok()?, count.parse().ok()?)));
         match numbers {
-            Some((number @ 1.., count)) if number <= count && count <= COUNT_MAX => Ok(Self { number, count }),
+            Some((number @ 1.., count)) if number <= count && count <= COUNT_MAX => {
+                Ok(Self { number, count })
+            }
             _ => Err(NotAShard),
         }
     }

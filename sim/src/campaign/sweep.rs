@@ -1,7 +1,7 @@
 //! A sweep: hands jobs to workers and adds up the results.
 //!
-//! A run that passed leaves only its numbers. The sums do not depend on the order in which runs end, and failures are
-//! sorted by job. Read next: [`Tally`], the sums.
+//! A run that passed leaves only its numbers. The sums do not depend on the order in which runs
+//! end, and failures are sorted by job. Read next: [`Tally`], the sums.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -65,8 +65,8 @@ pub struct Report {
     pub failed: Vec<Failed>,
     /// Set if the sweep was stopped before all jobs were done.
     pub interrupted: bool,
-    /// Jobs that panicked outside of the system under test, with the panic's message. Such a panic is a bug of ours
-    /// and does not count as a run.
+    /// Jobs that panicked outside of the system under test, with the panic's message. Such a panic
+    /// is a bug of ours and does not count as a run.
     pub panicked: Vec<(Job, String)>,
 }
 
@@ -78,7 +78,8 @@ impl Report {
     }
 }
 
-/// The results for which the released [`Report`] has no field. The lists have one item for each scenario.
+/// The results for which the released [`Report`] has no field. The lists have one item for each
+/// scenario.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(not(feature = "cli"), expect(dead_code, reason = "only summaries show them"))]
 pub(crate) struct Details {
@@ -164,14 +165,18 @@ pub struct Sweep<'a> {
 }
 
 impl Sweep<'_> {
-    /// Runs all jobs with the bundled state machine. Every worker calls `progress` with the result of each run.
+    /// Runs all jobs with the bundled state machine. Every worker calls `progress` with the result
+    /// of each run.
     ///
     /// # Errors
     /// If the engine rejects a scenario's settings. The error names the scenario.
     ///
     /// # Panics
     /// If a job panics outside of the system under test, after all other jobs are done.
-    pub fn run(&self, progress: &(dyn Fn(&Job, &Judged) + Sync)) -> Result<Report, (String, SettingsError)> {
+    pub fn run(
+        &self,
+        progress: &(dyn Fn(&Job, &Judged) + Sync),
+    ) -> Result<Report, (String, SettingsError)> {
         self.report(Tested::plain(key_value()), progress)
     }
 
@@ -190,7 +195,11 @@ impl Sweep<'_> {
         self.report(Tested::plain(subject), progress)
     }
 
-    fn report(&self, tested: Tested<'_>, progress: &(dyn Fn(&Job, &Judged) + Sync)) -> Result<Report, (String, SettingsError)> {
+    fn report(
+        &self,
+        tested: Tested<'_>,
+        progress: &(dyn Fn(&Job, &Judged) + Sync),
+    ) -> Result<Report, (String, SettingsError)> {
         let sums = Sums::new(self.scenarios).keeping_failures();
         self.run_in_arenas(&|_| self.how.arena, &sums, tested, &EndListener(progress))?;
         let report = sums.take(self);
@@ -200,7 +209,8 @@ impl Sweep<'_> {
         Ok(report)
     }
 
-    /// Runs all jobs and adds them up in `sums`. Other threads may take the sums so far at any moment.
+    /// Runs all jobs and adds them up in `sums`. Other threads may take the sums so far at any
+    /// moment.
     ///
     /// # Errors
     /// If the engine rejects a scenario's settings. The error names the scenario.
@@ -224,15 +234,19 @@ impl Sweep<'_> {
         let (next, before) = (AtomicUsize::new(0), lock(&sums.0).ask(self.jobs.len()));
         lock(&sums.0).cannot = tested.system.support().cannot;
         lock(&sums.0).has_handles = tested.system.has_handles();
-        lock(&sums.0).listed_marks = tested.extras.iter().map(|extras| extras.marks.clone()).collect();
+        lock(&sums.0).listed_marks =
+            tested.extras.iter().map(|extras| extras.marks.clone()).collect();
         let refused = Mutex::new(None);
         let work = || {
             while let Some((i, job)) = self.take(&next) {
                 // A panic leaves only data of this job half changed.
-                match catch_unwind(AssertUnwindSafe(|| self.run_job(tested, job, arena_of(job), listener))) {
+                match catch_unwind(AssertUnwindSafe(|| {
+                    self.run_job(tested, job, arena_of(job), listener)
+                })) {
                     Ok(Ok((ran, cpu_ns))) => lock(&sums.0).add(before + i, job, ran, cpu_ns),
                     Ok(Err(error)) => {
-                        lock(&refused).get_or_insert((self.scenarios[job.scenario].name.clone(), error));
+                        lock(&refused)
+                            .get_or_insert((self.scenarios[job.scenario].name.clone(), error));
                         return;
                     }
                     Err(_) => {
@@ -247,8 +261,9 @@ impl Sweep<'_> {
         refused.into_inner().unwrap_or_else(PoisonError::into_inner).map_or(Ok(()), Err)
     }
 
-    /// Runs further seeds of each scenario that looks vacuous after [`RUNS_FOR_MARKS`] runs, up to 1,000 runs in all.
-    /// Call it if the seeds are random: a mark of every fifth run is missed by one campaign of 20 runs in 87.
+    /// Runs further seeds of each scenario that looks vacuous after [`RUNS_FOR_MARKS`] runs, up to
+    /// 1,000 runs in all. Call it if the seeds are random: a mark of every fifth run is missed by
+    /// one campaign of 20 runs in 87.
     ///
     /// # Errors
     /// If the engine rejects a scenario's settings. The error names the scenario.
@@ -261,7 +276,8 @@ impl Sweep<'_> {
         self.search(sums, Tested::plain(subject), listener)
     }
 
-    /// Runs all jobs with the bundled state machine, on handles where a scenario says so. Then it searches for missing marks.
+    /// Runs all jobs with the bundled state machine, on handles where a scenario says so. Then it
+    /// searches for missing marks.
     #[doc(hidden)]
     pub fn run_bundled(&self, sums: &Sums) -> Result<(), (String, SettingsError)> {
         self.run_and_search(sums, Tested::plain(key_value()), &())
@@ -279,7 +295,12 @@ impl Sweep<'_> {
         self.search(sums, tested, listener)
     }
 
-    fn search(&self, sums: &Sums, tested: Tested<'_>, listener: &dyn Listener) -> Result<(), (String, SettingsError)> {
+    fn search(
+        &self,
+        sums: &Sums,
+        tested: Tested<'_>,
+        listener: &dyn Listener,
+    ) -> Result<(), (String, SettingsError)> {
         lock(&sums.0).searches = true;
         let mut last_seeds = vec![0; self.scenarios.len()];
         for job in self.jobs {
@@ -289,14 +310,23 @@ impl Sweep<'_> {
             let mut jobs = Vec::new();
             for (scenario, last) in last_seeds.iter_mut().enumerate() {
                 let runs = lock(&sums.0).further_runs(scenario, self);
-                jobs.extend((1..=runs).map(|i| Job { scenario, seed: last.wrapping_add(i), twice: false }));
+                jobs.extend((1..=runs).map(|i| Job {
+                    scenario,
+                    seed: last.wrapping_add(i),
+                    twice: false,
+                }));
                 *last = last.wrapping_add(runs);
             }
             if jobs.is_empty() || self.stop.load(Ordering::Relaxed) {
                 return Ok(());
             }
             listener.more(jobs.len());
-            Sweep { jobs: &jobs, ..*self }.run_in_arenas(&|_| self.how.arena, sums, tested, listener)?;
+            Sweep { jobs: &jobs, ..*self }.run_in_arenas(
+                &|_| self.how.arena,
+                sums,
+                tested,
+                listener,
+            )?;
         }
     }
 
@@ -319,10 +349,14 @@ impl Sweep<'_> {
         let began = cpu_ns();
         listener.began(job);
         let named = &self.scenarios[job.scenario];
-        let plan =
-            Arc::new(tested.system.plan(named, tested.extras.get(job.scenario).unwrap_or(&ScenarioExtras::default()), job.seed));
+        let plan = Arc::new(tested.system.plan(
+            named,
+            tested.extras.get(job.scenario).unwrap_or(&ScenarioExtras::default()),
+            job.seed,
+        ));
         let how = How { arena, twice: job.twice, ..self.how };
-        let (ran, account) = tested.system.judge_with_account(plan, how, &|ran| listener.run_failed(job, ran))?;
+        let (ran, account) =
+            tested.system.judge_with_account(plan, how, &|ran| listener.run_failed(job, ran))?;
         let cpu_ns = cpu_ns().saturating_sub(began) + ran.judged.cpu_ns_apart;
         listener.accounted(job, &account);
         listener.run_ended(job, &ran);
@@ -350,7 +384,8 @@ struct Parts {
     cannot: Vec<Capability>,
     has_handles: bool,
     keeps_failures: bool,
-    /// Set if the sweep searches for missing marks. They are then no verdict until that search is complete.
+    /// Set if the sweep searches for missing marks. They are then no verdict until that search is
+    /// complete.
     searches: bool,
     /// Failures by job.
     failed: BTreeMap<usize, Failed>,
@@ -372,8 +407,8 @@ impl Sums {
         }))
     }
 
-    /// Keeps failures, too, with their evidence. Otherwise only listeners see them, so that memory does
-    /// not grow with their number.
+    /// Keeps failures, too, with their evidence. Otherwise only listeners see them, so that memory
+    /// does not grow with their number.
     #[must_use]
     pub fn keeping_failures(self) -> Self {
         lock(&self.0).keeps_failures = true;
@@ -383,7 +418,10 @@ impl Sums {
     /// True if each fault of each scenario took effect at least once.
     #[must_use]
     pub fn all_tried(&self) -> bool {
-        lock(&self.0).tallies.iter().all(|tally| tally.attempts.iter().all(|attempts| attempts.took_effect > 0))
+        lock(&self.0)
+            .tallies
+            .iter()
+            .all(|tally| tally.attempts.iter().all(|attempts| attempts.took_effect > 0))
     }
 
     /// Takes the sums so far. Runs of this sweep that end later are not counted.
@@ -419,13 +457,22 @@ impl Parts {
         let (named, mut tally) = (sweep.scenarios.get(at)?, self.tallies.get(at)?.clone());
         if self.has_handles && named.scenario.has_handles() {
             tally.close(&named.scenario, &[]);
-            tally.excused.extend(named.scenario.sometimes.iter().filter(|mark| !SystemKind::Handles.sees(**mark)));
+            tally.excused.extend(
+                named.scenario.sometimes.iter().filter(|mark| !SystemKind::Handles.sees(**mark)),
+            );
         } else {
-            tally.close(&named.scenario, &[sweep.how.arena.cannot(), &self.cannot, &[Capability::Deployment]].concat());
+            tally.close(
+                &named.scenario,
+                &[sweep.how.arena.cannot(), &self.cannot, &[Capability::Deployment]].concat(),
+            );
         }
         let runs_min = if self.searches { SEARCHED_RUNS_MAX } else { RUNS_FOR_MARKS };
-        let has_judged_nothing = !vacuity::missing_premises(&self.accounts, at, tally.runs).is_empty();
-        if has_judged_nothing || tally.is_rarely_available() || tally.runs >= runs_min && self.misses_mark(at, named, &tally) {
+        let has_judged_nothing =
+            !vacuity::missing_premises(&self.accounts, at, tally.runs).is_empty();
+        if has_judged_nothing
+            || tally.is_rarely_available()
+            || tally.runs >= runs_min && self.misses_mark(at, named, &tally)
+        {
             tally.verdict = tally.verdict.map(|verdict| verdict.min(Verdict::Vacuous));
         }
         Some(tally)
@@ -433,11 +480,15 @@ impl Parts {
 
     /// The runs to add to a scenario that looks vacuous. A scenario that fails already gets none.
     fn further_runs(&self, at: usize, sweep: &Sweep<'_>) -> u64 {
-        let Some(tally) = self.closed(at, sweep).filter(|tally| tally.runs >= RUNS_FOR_MARKS) else { return 0 };
+        let Some(tally) = self.closed(at, sweep).filter(|tally| tally.runs >= RUNS_FOR_MARKS)
+        else {
+            return 0;
+        };
         let has_panicked = self.panicked.values().any(|(job, _)| job.scenario == at);
-        let passes = matches!(tally.verdict, Some(Verdict::Pass | Verdict::Unavailable)) && !has_panicked;
-        let looks_vacuous =
-            self.misses_mark(at, &sweep.scenarios[at], &tally) || vacuity::is_above_limit(tally.unavailable, tally.runs);
+        let passes =
+            matches!(tally.verdict, Some(Verdict::Pass | Verdict::Unavailable)) && !has_panicked;
+        let looks_vacuous = self.misses_mark(at, &sweep.scenarios[at], &tally)
+            || vacuity::is_above_limit(tally.unavailable, tally.runs);
         if passes && looks_vacuous { vacuity::further_runs(tally.runs) } else { 0 }
     }
 
@@ -446,12 +497,21 @@ impl Parts {
     }
 
     fn missed_own_marks(&self, at: usize) -> Vec<String> {
-        let has_enough_runs = self.tallies.get(at).is_some_and(|tally| tally.runs >= RUNS_FOR_MARKS);
+        let has_enough_runs =
+            self.tallies.get(at).is_some_and(|tally| tally.runs >= RUNS_FOR_MARKS);
         let listed = self.listed_marks.get(at).into_iter().flatten().cloned();
-        listed.filter(|mark| has_enough_runs && !self.own_marks.contains(&(at, mark.clone()))).collect()
+        listed
+            .filter(|mark| has_enough_runs && !self.own_marks.contains(&(at, mark.clone())))
+            .collect()
     }
 
-    fn add(&mut self, i: usize, job: &Job, (Ran { judged, tried, own_marks, answers, .. }, account): Accounted, cpu_ns: u64) {
+    fn add(
+        &mut self,
+        i: usize,
+        job: &Job,
+        (Ran { judged, tried, own_marks, answers, .. }, account): Accounted,
+        cpu_ns: u64,
+    ) {
         // The sums were taken already.
         let Some(tally) = self.tallies.get_mut(job.scenario) else { return };
         self.ended += 1;

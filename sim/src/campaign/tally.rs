@@ -13,7 +13,8 @@ use crate::scenario::{Capability, Family, Fault, Mark, Scenario, What, When};
 /// The fewest runs from which marks are demanded.
 pub const RUNS_FOR_MARKS: u64 = 20;
 
-/// The fewest plans with an optional fault that say something about it. In fewer plans it may just have been unlucky.
+/// The fewest plans with an optional fault that say something about it. In fewer plans it may just
+/// have been unlucky.
 const PLANNED_MIN: u64 = 10;
 
 /// At most one run of so many may be without a healthy quorum.
@@ -26,7 +27,8 @@ pub struct Tally {
     pub runs: u64,
     /// Runs that met the expectation.
     pub passed: u64,
-    /// Runs in which permanent faults left no healthy quorum, though the scenario did not expect that. They neither passed nor failed.
+    /// Runs in which permanent faults left no healthy quorum, though the scenario did not expect
+    /// that. They neither passed nor failed.
     pub unavailable: u64,
     /// Events. This field and the next ones are sums over all runs.
     pub events: u64,
@@ -106,8 +108,8 @@ impl Untried {
         }
     }
 
-    /// True if the scenario is to blame. A pass then says nothing about this fault, and more runs or
-    /// another arena will not help.
+    /// True if the scenario is to blame. A pass then says nothing about this fault, and more runs
+    /// or another arena will not help.
     #[must_use]
     pub const fn is_vacuous(self) -> bool {
         matches!(self, Self::Never | Self::Forbidden | Self::Refused)
@@ -117,15 +119,23 @@ impl Untried {
 impl Tally {
     pub(super) fn of(scenario: &Scenario) -> Self {
         let marks = scenario.sometimes.iter().map(|mark| (*mark, 0)).collect();
-        Self { marks, attempts: vec![Attempts::default(); scenario.faults.len()], ..Self::default() }
+        Self {
+            marks,
+            attempts: vec![Attempts::default(); scenario.faults.len()],
+            ..Self::default()
+        }
     }
 
-    /// Adds the faults that a run has tried. `stems` are the names of the scenario's faults, in its order.
+    /// Adds the faults that a run has tried. `stems` are the names of the scenario's faults, in its
+    /// order.
     pub(super) fn add_faults(&mut self, stems: &[String], judged: &Judged, tried: &Tried) {
         let plan = judged.plan.faults.iter().zip(0_u32..);
-        let occurrences: Vec<_> = plan.filter_map(|(fault, i)| Some((fault.id.rsplit_once('.')?.0, tried.get(&i)))).collect();
+        let occurrences: Vec<_> = plan
+            .filter_map(|(fault, i)| Some((fault.id.rsplit_once('.')?.0, tried.get(&i))))
+            .collect();
         for (stem, attempts) in stems.iter().zip(&mut self.attempts) {
-            let mut own = occurrences.iter().filter(|(of, _)| of == stem).map(|(_, tried)| *tried).peekable();
+            let mut own =
+                occurrences.iter().filter(|(of, _)| of == stem).map(|(_, tried)| *tried).peekable();
             attempts.planned += u64::from(own.peek().is_some());
             let tried: Vec<bool> = own.flatten().copied().collect();
             attempts.began += u64::from(!tried.is_empty());
@@ -138,7 +148,8 @@ impl Tally {
         self.passed += u64::from(judged.verdict() == Verdict::Pass);
         self.unavailable += u64::from(judged.verdict() == Verdict::Unavailable);
         self.cpu_ns += cpu_ns;
-        self.verdict = Some(self.verdict.map_or(judged.verdict(), |verdict| verdict.min(judged.verdict())));
+        self.verdict =
+            Some(self.verdict.map_or(judged.verdict(), |verdict| verdict.min(judged.verdict())));
         let Some(outcome) = &judged.outcome else {
             return;
         };
@@ -165,21 +176,29 @@ impl Tally {
         }
     }
 
-    /// Finds the untried faults and the excused marks. `cannot` has the capabilities that the arena or the system lacks.
+    /// Finds the untried faults and the excused marks. `cannot` has the capabilities that the arena
+    /// or the system lacks.
     pub(super) fn close(&mut self, scenario: &Scenario, cannot: &[Capability]) {
         let faults = scenario.faults.iter().zip(&self.attempts).enumerate();
-        self.untried =
-            faults.filter_map(|(place, (fault, attempts))| Some((place, why(scenario, fault, *attempts, cannot)?))).collect();
+        self.untried = faults
+            .filter_map(|(place, (fault, attempts))| {
+                Some((place, why(scenario, fault, *attempts, cannot)?))
+            })
+            .collect();
         let asked = scenario.asks_for();
         let possible = scenario.asks_where(cannot);
-        // Faults that never begin need other capabilities, too. These are out of reach if no other fault asks for them.
-        let cannot: Vec<Capability> = cannot.iter().chain(asked.difference(&possible)).copied().collect();
-        let lacks_handles = asked.contains(&Capability::Deployment) && cannot.contains(&Capability::Deployment);
+        // Faults that never begin need other capabilities, too. These are out of reach if no other
+        // fault asks for them.
+        let cannot: Vec<Capability> =
+            cannot.iter().chain(asked.difference(&possible)).copied().collect();
+        let lacks_handles =
+            asked.contains(&Capability::Deployment) && cannot.contains(&Capability::Deployment);
         let out_of_reach = |mark: &Mark| lacks_handles || is_out_of_reach(*mark, &asked, &cannot);
         self.excused = scenario.sometimes.iter().copied().filter(out_of_reach).collect();
     }
 
-    /// True if more than a tenth of the runs had no healthy quorum, by more than chance explains. The scenario then proves little.
+    /// True if more than a tenth of the runs had no healthy quorum, by more than chance explains.
+    /// The scenario then proves little.
     #[must_use]
     pub const fn is_rarely_available(&self) -> bool {
         self.runs >= RUNS_FOR_MARKS && vacuity::is_clearly_above_limit(self.unavailable, self.runs)
@@ -195,15 +214,23 @@ impl Tally {
     /// The listed marks that should have come up but never did.
     #[must_use]
     pub fn missing(&self, scenario: &Scenario) -> Vec<Mark> {
-        scenario.sometimes.iter().copied().filter(|mark| self.never(*mark) && !self.excused.contains(mark)).collect()
+        scenario
+            .sometimes
+            .iter()
+            .copied()
+            .filter(|mark| self.never(*mark) && !self.excused.contains(mark))
+            .collect()
     }
 
-    /// Names of things that are not judged, because the scenario asks for them and the arena cannot do them. They are
-    /// marks that never came up for that reason, and kinds of faults of which none took effect for that reason.
+    /// Names of things that are not judged, because the scenario asks for them and the arena cannot
+    /// do them. They are marks that never came up for that reason, and kinds of faults of which
+    /// none took effect for that reason.
     #[must_use]
     pub fn not_judged(&self) -> Vec<&'static str> {
         let marks = self.unreachable_marks().map(Mark::name);
-        let untried = |kind: &&&str| What::KINDS.contains(*kind) && self.faults.get(**kind).copied().unwrap_or(0) == 0;
+        let untried = |kind: &&&str| {
+            What::KINDS.contains(*kind) && self.faults.get(**kind).copied().unwrap_or(0) == 0
+        };
         marks.chain(self.inexpressible.keys().filter(untried).copied()).collect()
     }
 
@@ -217,28 +244,45 @@ impl Tally {
     }
 }
 
-/// The reason why a fault took effect in no run. `None` if it did, or if the scenario is about its refusal.
-fn why(scenario: &Scenario, fault: &Fault, attempts: Attempts, cannot: &[Capability]) -> Option<Untried> {
+/// The reason why a fault took effect in no run. `None` if it did, or if the scenario is about its
+/// refusal.
+fn why(
+    scenario: &Scenario,
+    fault: &Fault,
+    attempts: Attempts,
+    cannot: &[Capability],
+) -> Option<Untried> {
     let is_optional = scenario.swarm || fault.chance_ppm.is_some();
-    let cannot_begin = matches!(fault.when, When::DiskOp { .. }) && cannot.contains(&Capability::DiskOps);
+    let cannot_begin =
+        matches!(fault.when, When::DiskOp { .. }) && cannot.contains(&Capability::DiskOps);
     match attempts {
         Attempts { took_effect: 1.., .. } => None,
         Attempts { planned: 0..PLANNED_MIN, .. } if is_optional => Some(Untried::SwitchedOff),
-        _ if cannot_begin || fault.what.asks_for().iter().all(|capability| cannot.contains(capability)) => {
+        _ if cannot_begin
+            || fault.what.asks_for().iter().all(|capability| cannot.contains(capability)) =>
+        {
             Some(Untried::Inexpressible)
         }
         Attempts { began: 1.., .. } if fault.what.family() == Family::Operator => {
             (!scenario.sometimes.contains(&Mark::OrderRefused)).then_some(Untried::Refused)
         }
-        Attempts { began: 1.., .. } if scenario.sometimes.contains(&Mark::FaultSuppressedByAtlas) => None,
+        Attempts { began: 1.., .. }
+            if scenario.sometimes.contains(&Mark::FaultSuppressedByAtlas) =>
+        {
+            None
+        }
         Attempts { began: 1.., .. } => Some(Untried::Forbidden),
         _ => Some(Untried::Never),
     }
 }
 
-/// True if the arena can do none of the things that the scenario asks for and that could cause this mark.
+/// True if the arena can do none of the things that the scenario asks for and that could cause this
+/// mark.
 fn is_out_of_reach(mark: Mark, asked: &BTreeSet<Capability>, cannot: &[Capability]) -> bool {
-    let mut causes = asked.iter().filter(|capability| mark.needs().is_empty() || mark.needs().contains(capability)).peekable();
+    let mut causes = asked
+        .iter()
+        .filter(|capability| mark.needs().is_empty() || mark.needs().contains(capability))
+        .peekable();
     causes.peek().is_some() && causes.all(|capability| cannot.contains(capability))
 }
 
@@ -259,12 +303,15 @@ mod tests {
     fn each_reason_for_an_untried_fault_has_its_name() {
         let fault = r#"(when: At("500ms"), what: Kill(Candidate))"#;
         let scenario = |fault: &str, marks: &str| {
-            let text = format!(r#"Scenario(nodes: 3, safety: "1s", clients: [Kv()], faults: [{fault}], sometimes: [{marks}])"#);
+            let text = format!(
+                r#"Scenario(nodes: 3, safety: "1s", clients: [Kv()], faults: [{fault}], sometimes: [{marks}])"#
+            );
             Scenario::parse("brief.ron", &text).expect("a valid scenario")
         };
         let why = |scenario: &Scenario, planned, began, took_effect| {
             let attempts = vec![Attempts { planned, began, took_effect }];
-            let mut tally = Tally { runs: 20, verdict: Some(Verdict::Pass), attempts, ..Tally::default() };
+            let mut tally =
+                Tally { runs: 20, verdict: Some(Verdict::Pass), attempts, ..Tally::default() };
             tally.close(scenario, &[]);
             tally.be_strict();
             (tally.untried.get(&0).map(|why| why.name()), tally.verdict == Some(Verdict::Vacuous))
@@ -282,17 +329,31 @@ mod tests {
 
     #[test]
     fn marks_are_out_of_reach_only_where_nothing_that_brings_them_about_is_possible() {
-        let out =
-            |mark, asked: &[Capability], cannot: &[Capability]| is_out_of_reach(mark, &asked.iter().copied().collect(), cannot);
+        let out = |mark, asked: &[Capability], cannot: &[Capability]| {
+            is_out_of_reach(mark, &asked.iter().copied().collect(), cannot)
+        };
         assert!(out(Mark::MessageLost, &[Capability::Loss, Capability::Kill], &[Capability::Loss]));
         assert!(!out(Mark::MessageLost, &[Capability::Loss], &[Capability::Duplication]));
         assert!(
-            !out(Mark::LinkFlapped, &[Capability::Cut, Capability::OneWayCut], &[Capability::OneWayCut]),
+            !out(
+                Mark::LinkFlapped,
+                &[Capability::Cut, Capability::OneWayCut],
+                &[Capability::OneWayCut]
+            ),
             "the other cut will do"
         );
-        assert!(out(Mark::ClientRetried, &[Capability::Loss], &[Capability::Loss]), "nothing else goes wrong");
-        assert!(!out(Mark::ClientRetried, &[Capability::Loss, Capability::Kill], &[Capability::Loss]), "a kill will do");
-        assert!(!out(Mark::Busy, &[], &Capability::ALL), "nothing was asked for, so nothing is an excuse");
+        assert!(
+            out(Mark::ClientRetried, &[Capability::Loss], &[Capability::Loss]),
+            "nothing else goes wrong"
+        );
+        assert!(
+            !out(Mark::ClientRetried, &[Capability::Loss, Capability::Kill], &[Capability::Loss]),
+            "a kill will do"
+        );
+        assert!(
+            !out(Mark::Busy, &[], &Capability::ALL),
+            "nothing was asked for, so nothing is an excuse"
+        );
     }
 
     #[test]
@@ -305,7 +366,11 @@ mod tests {
         let mut tally = ran(&[("kill", 3)], &[("link", 4), ("kill", 1), ("loss", 20)]);
         tally.excused = vec![Mark::MessageLost];
         assert_eq!(tally.missing(&scenario), [Mark::Busy]);
-        assert_eq!(tally.not_judged(), ["message_lost", "link"], "some kills took effect, and loss is no fault");
+        assert_eq!(
+            tally.not_judged(),
+            ["message_lost", "link"],
+            "some kills took effect, and loss is no fault"
+        );
         tally.marks.insert(Mark::MessageLost, 1);
         assert_eq!(tally.not_judged(), ["link"], "what came up after all counts");
     }

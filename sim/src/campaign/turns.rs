@@ -1,7 +1,8 @@
 //! The order in which many runs of the general scenarios follow each other.
 //!
-//! Every other run has the general scenario. Of the rest, every other one has a scenario with `swarm: true`, because its runs differ
-//! most. The others take turns in between. Scenarios of handles have an order of the same kind, and a fixed share of all runs.
+//! Every other run has the general scenario. Of the rest, every other one has a scenario with
+//! `swarm: true`, because its runs differ most. The others take turns in between. Scenarios of
+//! handles have an order of the same kind, and a fixed share of all runs.
 //! Not here: judging the runs ([`super::single`]).
 
 use super::sweep::Named;
@@ -62,8 +63,16 @@ impl Turns {
         let (handles, bare) = bundled()
             .into_iter()
             .filter(|source| takes(&source.name))
-            .map(|source| Named { scenario: source.scenario().expect("bundled scenarios are valid"), name: source.name })
-            .filter(|named| matches!(named.scenario.expect, Expect::Pass | Expect::Progresses | Expect::ServesWithin(_)))
+            .map(|source| Named {
+                scenario: source.scenario().expect("bundled scenarios are valid"),
+                name: source.name,
+            })
+            .filter(|named| {
+                matches!(
+                    named.scenario.expect,
+                    Expect::Pass | Expect::Progresses | Expect::ServesWithin(_)
+                )
+            })
             .partition(|named| has_handles(&named.name));
         Self { base_seed, bare: Order::of(bare), handles: Order::of(handles) }
     }
@@ -94,9 +103,13 @@ impl Turns {
     #[must_use]
     pub fn named(&self, run: u64) -> &Named {
         match (&self.bare, &self.handles) {
-            (Some(_), Some(handles)) if (run + 1).is_multiple_of(HANDLES_ONE_IN) => handles.named(run / HANDLES_ONE_IN),
+            (Some(_), Some(handles)) if (run + 1).is_multiple_of(HANDLES_ONE_IN) => {
+                handles.named(run / HANDLES_ONE_IN)
+            }
             (Some(bare), Some(_)) => bare.named(run - run / HANDLES_ONE_IN),
-            (bare, handles) => bare.as_ref().or(handles.as_ref()).expect("a scenario was chosen").named(run),
+            (bare, handles) => {
+                bare.as_ref().or(handles.as_ref()).expect("a scenario was chosen").named(run)
+            }
         }
     }
 }
@@ -104,18 +117,28 @@ impl Turns {
 impl Order {
     fn of(scenarios: Vec<Named>) -> Option<Self> {
         scenarios.first()?;
-        let (mut swarms, others): (Vec<Named>, _) = scenarios.into_iter().partition(|named| named.scenario.swarm);
-        let general = swarms.iter().position(|named| is_general(&named.name)).map(|at| swarms.remove(at));
+        let (mut swarms, others): (Vec<Named>, _) =
+            scenarios.into_iter().partition(|named| named.scenario.swarm);
+        let general =
+            swarms.iter().position(|named| is_general(&named.name)).map(|at| swarms.remove(at));
         Some(Self { general, swarms, others })
     }
 
     fn named(&self, run: u64) -> &Named {
         let run = match &self.general {
-            Some(general) if run.is_multiple_of(2) || self.swarms.is_empty() && self.others.is_empty() => return general,
+            Some(general)
+                if run.is_multiple_of(2) || self.swarms.is_empty() && self.others.is_empty() =>
+            {
+                return general;
+            }
             Some(_) => run / 2,
             None => run,
         };
-        let (first, second) = if run.is_multiple_of(2) { (&self.swarms, &self.others) } else { (&self.others, &self.swarms) };
+        let (first, second) = if run.is_multiple_of(2) {
+            (&self.swarms, &self.others)
+        } else {
+            (&self.others, &self.swarms)
+        };
         let scenarios = if first.is_empty() { second } else { first };
         let place = usize::try_from(run / 2).unwrap_or(0) % scenarios.len();
         &scenarios[place]

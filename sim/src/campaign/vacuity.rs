@@ -1,20 +1,25 @@
-//! The evidence that a scenario is vacuous. Seeds are random, so a few runs may look vacuous by chance.
+//! The evidence that a scenario is vacuous. Seeds are random, so a few runs may look vacuous by
+//! chance.
 //!
 //! Pure arithmetic. Not here: the further runs that a suspicion causes ([`super::sweep`]).
 
 use super::tally::{RUNS_FOR_MARKS, UNAVAILABLE_ONE_IN};
 use crate::run::account::Account;
 
-/// A search continues until a scenario has this many runs. They miss a mark of one run in 50 with a chance of 2 in 10^9.
+/// A search continues until a scenario has this many runs. They miss a mark of one run in 50 with a
+/// chance of 2 in 10^9.
 pub(crate) const SEARCHED_RUNS_MAX: u64 = 1_000;
 
-/// One judgement is a false alarm with a chance below e^-16. A search makes at most seven, which stays below 1 in 10^6.
+/// One judgement is a false alarm with a chance below e^-16. A search makes at most seven, which
+/// stays below 1 in 10^6.
 const CONFIDENCE: u128 = 16;
 
-/// The premises of a pass that no run of a scenario had. A few runs may lack one by chance, so they count only if the whole
-/// campaign lacks it.
+/// The premises of a pass that no run of a scenario had. A few runs may lack one by chance, so they
+/// count only if the whole campaign lacks it.
 pub(crate) fn missing_premises(accounts: &[Account], scenario: usize, runs: u64) -> Vec<&str> {
-    let counts = |premise: &&str| runs >= RUNS_FOR_MARKS || Account::sum(accounts).lacks().any(|other| other == *premise);
+    let counts = |premise: &&str| {
+        runs >= RUNS_FOR_MARKS || Account::sum(accounts).lacks().any(|other| other == *premise)
+    };
     accounts[scenario].lacks().filter(counts).collect()
 }
 
@@ -30,7 +35,8 @@ pub(super) const fn is_above_limit(unavailable: u64, runs: u64) -> bool {
 
 /// True if the unavailable runs exceed a tenth by more than chance explains.
 ///
-/// By Bernstein's inequality, a count with variance v exceeds its mean by t with a chance below e^(-t² / (2v + 2t/3)).
+/// By Bernstein's inequality, a count with variance v exceeds its mean by t with a chance below
+/// e^(-t² / (2v + 2t/3)).
 pub(crate) const fn is_clearly_above_limit(unavailable: u64, runs: u64) -> bool {
     let (one_in, runs) = (UNAVAILABLE_ONE_IN as u128, runs as u128);
     // These are t and v, scaled by `one_in` and by its square, so that they are whole numbers.
@@ -45,8 +51,12 @@ mod tests {
 
     #[test]
     fn the_evidence_needed_is_that_of_the_guide() {
-        let fewest = |runs| (0..=runs).find(|unavailable| is_clearly_above_limit(*unavailable, runs));
-        assert_eq!([0, 20, 100, 1_000, 10_000].map(fewest), [None, Some(17), Some(34), Some(160), Some(1_176)]);
+        let fewest =
+            |runs| (0..=runs).find(|unavailable| is_clearly_above_limit(*unavailable, runs));
+        assert_eq!(
+            [0, 20, 100, 1_000, 10_000].map(fewest),
+            [None, Some(17), Some(34), Some(160), Some(1_176)]
+        );
         assert!(is_clearly_above_limit(u64::MAX, u64::MAX));
     }
 
@@ -59,7 +69,9 @@ mod tests {
             let pairs = chances.iter().chain(&[0]).zip([0].iter().chain(&chances));
             chances = pairs.map(|(same, fewer)| (same * 9 + fewer).div_ceil(10)).collect();
             if runs == judged_at {
-                let alarming = (0..).zip(&chances).filter(|(unavailable, _)| is_clearly_above_limit(*unavailable, runs));
+                let alarming = (0..)
+                    .zip(&chances)
+                    .filter(|(unavailable, _)| is_clearly_above_limit(*unavailable, runs));
                 alarm += alarming.map(|(_, chance)| chance).sum::<u64>();
                 judged_at += further_runs(runs);
             }

@@ -1,4 +1,5 @@
-//! The work on new records once they are safe: each one is shrunk within a small budget, gets its story, and may get a page.
+//! The work on new records once they are safe: each one is shrunk within a small budget, gets its
+//! story, and may get a page.
 
 use std::path::{Path, PathBuf};
 
@@ -18,7 +19,8 @@ pub(crate) const SHRINK: u32 = 5;
 
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Aftermath {
-    /// Shrink the first record of each cause for this many million simulated events; 0 leaves all plans as they are.
+    /// Shrink the first record of each cause for this many million simulated events; 0 leaves all
+    /// plans as they are.
     #[arg(long, value_name = "N", default_value_t = SHRINK)]
     pub shrink: u32,
     /// Write a page for each recorded failure into this folder.
@@ -29,20 +31,31 @@ pub(crate) struct Aftermath {
 impl Aftermath {
     /// Checks that pages can be written.
     pub(super) fn check(&self) -> Result<(), Refused> {
-        self.report
-            .iter()
-            .try_for_each(|pages| folder::check(pages).map_err(|error| Refused(format!("{}: {error}", shown::path(pages)))))
+        self.report.iter().try_for_each(|pages| {
+            folder::check(pages)
+                .map_err(|error| Refused(format!("{}: {error}", shown::path(pages))))
+        })
     }
 
-    /// Works on records, and hands the run of each one to `show`. Returns false after Ctrl-C. An error leaves a record as it is.
-    pub fn work(&self, records: &[PathBuf], jobs: usize, mut show: impl FnMut(&Path, Judged)) -> bool {
+    /// Works on records, and hands the run of each one to `show`. Returns false after Ctrl-C. An
+    /// error leaves a record as it is.
+    pub fn work(
+        &self,
+        records: &[PathBuf],
+        jobs: usize,
+        mut show: impl FnMut(&Path, Judged),
+    ) -> bool {
         // The first record of each cause gets the whole budget, and all others share one more.
         let whole = u64::from(self.shrink) * 1_000_000;
         let (mut causes, mut shared) = (Vec::new(), whole);
         for path in records {
-            // A run that is stuck would take its whole limit again, and one that is not deterministic would end otherwise.
-            let is_elusive =
-                |record: Record| [Property::Stuck, Property::Nondeterminism].map(Property::name).contains(&&*record.property);
+            // A run that is stuck would take its whole limit again, and one that is not
+            // deterministic would end otherwise.
+            let is_elusive = |record: Record| {
+                [Property::Stuck, Property::Nondeterminism]
+                    .map(Property::name)
+                    .contains(&&*record.property)
+            };
             if program().record(path).is_ok_and(is_elusive) {
                 continue;
             }
@@ -50,16 +63,31 @@ impl Aftermath {
             if failing.is_fresh() {
                 let is_first = !causes.contains(&failing.cause);
                 causes.push(failing.cause.clone());
-                match failing.shrink(Budget { events: if is_first { whole } else { shared }, until_ns: u64::MAX, jobs }, path) {
+                match failing.shrink(
+                    Budget {
+                        events: if is_first { whole } else { shared },
+                        until_ns: u64::MAX,
+                        jobs,
+                    },
+                    path,
+                ) {
                     Ok(shrunk) if shrunk.is_interrupted => return false,
                     Ok(shrunk) => {
                         shared = shared.saturating_sub(if is_first { 0 } else { shrunk.events });
                         if shrunk.after != shrunk.before {
-                            eprintln!("{}: shrunk from {} to {}", shown::path(path), shrunk.before, shrunk.after);
+                            eprintln!(
+                                "{}: shrunk from {} to {}",
+                                shown::path(path),
+                                shrunk.before,
+                                shrunk.after
+                            );
                             failing.judged = shrunk.judged;
                         }
                         if !shrunk.is_complete && whole > 0 {
-                            eprintln!("the budget for shrinking is spent; to continue: {}", shrink_command(path));
+                            eprintln!(
+                                "the budget for shrinking is spent; to continue: {}",
+                                shrink_command(path)
+                            );
                         }
                     }
                     Err(Refused(why)) => eprintln!("{why}"),
@@ -67,11 +95,14 @@ impl Aftermath {
             }
             show(path, failing.judged);
             if let Some(pages) = &self.report {
-                // If the folder cannot be made, the page cannot be written, and that error is shown.
+                // If the folder cannot be made, the page cannot be written, and that error is
+                // shown.
                 let _ = std::fs::create_dir_all(pages);
-                if let Err(Refused(why)) =
-                    report(&Report { record: path.clone(), out: Some(pages.join(page_name(path))), ..Report::default() })
-                {
+                if let Err(Refused(why)) = report(&Report {
+                    record: path.clone(),
+                    out: Some(pages.join(page_name(path))),
+                    ..Report::default()
+                }) {
                     eprintln!("{why}");
                 }
             }
@@ -83,6 +114,9 @@ impl Aftermath {
 /// Prints records in CI, because their files may be lost with the machine.
 pub(crate) fn print_in_ci(records: &[PathBuf]) {
     if std::env::var_os("CI").is_some() {
-        records.iter().filter_map(|path| std::fs::read_to_string(path).ok()).for_each(|text| eprintln!("\n{text}"));
+        records
+            .iter()
+            .filter_map(|path| std::fs::read_to_string(path).ok())
+            .for_each(|text| eprintln!("\n{text}"));
     }
 }

@@ -27,7 +27,15 @@ Exit codes:
 
 /// Runs consensus clusters under simulated faults. One seed decides everything.
 #[derive(Debug, Parser)]
-#[command(name = "squall", version, arg_required_else_help = true, max_term_width = 100, after_help = AFTER_HELP)]
+#[
+    command(
+        name = "squall",
+        version,
+        arg_required_else_help = true,
+        max_term_width = 100,
+        after_help = AFTER_HELP
+    )
+]
 pub(super) struct Cli {
     #[command(subcommand)]
     pub command: Command,
@@ -37,9 +45,12 @@ pub(super) struct Cli {
 pub(super) enum Command {
     /// Run scenarios over seeds and judge every run.
     #[command(args = programs_help())]
-    #[command(after_help = "Examples:\n  squall run\n  squall run leader-crash my-storm.ron --seeds 100")]
+    #[command(
+        after_help = "Examples:\n  squall run\n  squall run leader-crash my-storm.ron --seeds 100"
+    )]
     Run(Run),
-    /// Explore scenarios until a budget is spent. Scenarios that still show something new run more often.
+    /// Explore scenarios until a budget is spent. Scenarios that still show something new run more
+    /// often.
     #[command(args = programs_help())]
     #[command(after_help = "Example:\n  squall hunt --time-limit 10m --state hunt.ron")]
     Hunt(super::hunt::Hunt),
@@ -58,7 +69,8 @@ pub(super) enum Command {
     #[command(args = programs_help())]
     #[command(after_help = "Example:\n  squall crashpoints disks/crash-points --every 10")]
     Crashpoints(Crashpoints),
-    /// Judge recorded histories of clients. Exit 0 if each is linearizable, 10 if one is not, 14 if a limit was reached.
+    /// Judge recorded histories of clients. Exit 0 if each is linearizable, 10 if one is not, 14 if
+    /// a limit was reached.
     #[command(after_help = "Example:\n  squall check history.edn --model cas-register")]
     Check(Check),
     /// Find the first difference between two runs or traces (exit 1 if there is one).
@@ -105,13 +117,20 @@ pub(super) struct Run {
     /// Bundled names, files or folders; all scenarios if none is given.
     pub scenarios: Vec<String>,
     /// The number of seeds of each scenario. The first one is drawn, unless SQUALL_SEED sets it.
-    #[arg(long, value_name = "N", default_value_t = 20, value_parser = clap::value_parser!(u64).range(1..=10_000_000))]
+    #[
+        arg(
+            long,
+            value_name = "N",
+            default_value_t = 20,
+            value_parser = clap::value_parser!(u64).range(1..=10_000_000)
+        )
+    ]
     pub seeds: u64,
     /// Run only this seed of each scenario.
     #[arg(long, value_name = "N", conflicts_with = "seeds")]
     pub seed: Option<u64>,
-    /// The number of runs at a time [default: the number of cores]. Verdicts do not depend on it, but the choice among
-    /// alike failures for a record may.
+    /// The number of runs at a time [default: the number of cores]. Verdicts do not depend on it,
+    /// but the choice among alike failures for a record may.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1024))]
     pub jobs: Option<u16>,
     /// Do not run the first seed twice to compare the two runs.
@@ -140,7 +159,8 @@ pub(super) struct Run {
     /// The arena in which scenarios run.
     #[arg(long, default_value = "world", value_parser = arenas())]
     pub arena: ArenaKind,
-    /// Print a row for each scenario, with its coverage marks and notes. Without this, more than 10 scenarios are summed up by folder.
+    /// Print a row for each scenario, with its coverage marks and notes. Without this, more than 10
+    /// scenarios are summed up by folder.
     #[arg(long)]
     pub verbose: bool,
     /// One line of JSON on standard output.
@@ -173,7 +193,8 @@ pub(super) struct Replay {
     /// Print events until this virtual time. Implies --trace.
     #[arg(long, value_name = "T", value_parser = time)]
     pub until: Option<u64>,
-    /// Print only events of this node, with all that it sends and receives. May be repeated. Implies --trace.
+    /// Print only events of this node, with all that it sends and receives. May be repeated.
+    /// Implies --trace.
     #[arg(long, value_name = "N", value_parser = node)]
     pub node: Vec<u64>,
     /// Print only messages between two nodes, such as 1-3. May be repeated. Implies --trace.
@@ -185,14 +206,15 @@ pub(super) struct Replay {
     /// Leave out requests and answers of clients. Implies --trace.
     #[arg(long)]
     pub no_clients: bool,
-    /// Print what each node believes at this virtual time, such as 1.5s. A printed trace has it between the events.
+    /// Print what each node believes at this virtual time, such as 1.5s. A printed trace has it
+    /// between the events.
     #[arg(long, value_name = "T", value_parser = time, conflicts_with = "against")]
     pub state_at: Option<u64>,
     /// Stop all programs before this event of the trace, so that a debugger can attach.
     #[arg(long, value_name = "EVENT", conflicts_with_all = ["against", "json"])]
     pub debug_at: Option<u64>,
-    /// Run the same with another build of `squall`, and print only the first difference between both traces. Exit 1 if there
-    /// is one.
+    /// Run the same with another build of `squall`, and print only the first difference between
+    /// both traces. Exit 1 if there is one.
     #[arg(long, value_name = "BINARY", conflicts_with_all = ["trace_out", "json"])]
     pub against: Option<PathBuf>,
     /// One line of JSON on standard output.
@@ -210,7 +232,8 @@ pub(super) struct Crashpoints {
     /// Take only every N-th disk operation of each node, but all operations of the recoveries.
     #[arg(long, value_name = "N", default_value_t = 1)]
     pub every: u64,
-    /// Take only this point, as a failure names it: NODE:OPERATION:DEATH, followed by :OPERATION:DEATH for one in a recovery.
+    /// Take only this point, as a failure names it: NODE:OPERATION:DEATH, followed by
+    /// :OPERATION:DEATH for one in a recovery.
     #[arg(long, value_name = "POINT", value_parser = <Point as std::str::FromStr>::from_str)]
     pub only: Option<Point>,
     /// Run this mutant in every node.
@@ -233,13 +256,16 @@ pub(super) struct Check {
     /// The format of the files [default: found by their content].
     #[arg(long, value_parser = formats())]
     pub format: Option<Format>,
-    /// The state of an object before the first operation, such as 0 for a register or ["a","b"] for a queue [default: empty].
+    /// The state of an object before the first operation, such as 0 for a register or ["a","b"] for
+    /// a queue [default: empty].
     #[arg(long, value_name = "STATE", allow_negative_numbers = true)]
     pub initial: Option<String>,
-    /// Assume that a compare-and-set with :fail found another value. By default it only did not happen.
+    /// Assume that a compare-and-set with :fail found another value. By default it only did not
+    /// happen.
     #[arg(long)]
     pub failed_cas_saw_another_value: bool,
-    /// The order of events, if invocations and returns have lines of their own: that of the lines, or that of their times.
+    /// The order of events, if invocations and returns have lines of their own: that of the lines,
+    /// or that of their times.
     #[arg(long, value_name = "BY", value_parser = ["lines", "times"], default_value = "lines")]
     pub order: String,
     /// Refuse a file whose operations take more than this many MiB [default: 4096].
@@ -279,7 +305,9 @@ pub(super) enum Scenario {
         scenarios: Vec<String>,
     },
     /// Write a commented example into NAME.ron in this folder.
-    #[command(after_help = "Example:\n  squall scenario new my-storm --from seeds/some-failure.ron")]
+    #[command(
+        after_help = "Example:\n  squall scenario new my-storm --from seeds/some-failure.ron"
+    )]
     New {
         /// Its name.
         name: String,
@@ -325,27 +353,38 @@ pub(super) struct Hunt {
     pub json: bool,
 }
 
-/// The options for programs. Those of a valid command line are gone before it is read, so they serve only for help and errors.
+/// The options for programs. Those of a valid command line are gone before it is read, so they
+/// serve only for help and errors.
 fn programs_help() -> Vec<clap::Arg> {
     let refuse = |found: &str| {
-        Err::<String, _>(format!("found {found:?}, expected the command line of a program; a test target has its own"))
+        Err::<String, _>(format!(
+            "found {found:?}, expected the command line of a program; a test target has its own"
+        ))
     };
-    let options = <crate::programs::Options as clap::CommandFactory>::command().mut_arg("node", |node| node.value_parser(refuse));
+    let options = <crate::programs::Options as clap::CommandFactory>::command()
+        .mut_arg("node", |node| node.value_parser(refuse));
     options.get_arguments().cloned().collect()
 }
 
 pub(super) fn arenas() -> impl clap::builder::TypedValueParser<Value = ArenaKind> {
-    let names = PossibleValuesParser::new(program().system.support().arenas.iter().map(|arena| arena.name()));
+    let names = PossibleValuesParser::new(
+        program().system.support().arenas.iter().map(|arena| arena.name()),
+    );
     names.try_map(|name| ArenaKind::from_name(&name).ok_or("an arena without a name"))
 }
 
 /// The kinds of events. Those of a protocol's messages are known only when they are sent.
 fn kinds() -> clap::builder::ValueParser {
     let is_known = program().system.support().has_listed_kinds;
-    if is_known { PossibleValuesParser::new(Filter::kinds()).into() } else { clap::builder::ValueParser::string() }
+    if is_known {
+        PossibleValuesParser::new(Filter::kinds()).into()
+    } else {
+        clap::builder::ValueParser::string()
+    }
 }
 
-/// The names of models. Names of transactional models are known too, so that the refusal can name another checker.
+/// The names of models. Names of transactional models are known too, so that the refusal can name
+/// another checker.
 pub(crate) fn models() -> impl clap::builder::TypedValueParser<Value = String> {
     let refused = format::TRANSACTIONAL.iter().map(|name| PossibleValue::new(*name).hide(true));
     let names = format::MODELS.iter().map(PossibleValue::new).chain(refused);
@@ -368,12 +407,16 @@ pub(super) fn time(text: &str) -> Result<u64, String> {
 
 /// A node by its number, or as a trace spells it.
 fn node(text: &str) -> Result<u64, String> {
-    text.strip_prefix('n').unwrap_or(text).parse().map_err(|_| format!("found {text:?}, expected a node, such as 2 or n2"))
+    text.strip_prefix('n')
+        .unwrap_or(text)
+        .parse()
+        .map_err(|_| format!("found {text:?}, expected a node, such as 2 or n2"))
 }
 
 /// Two nodes, such as `1-3`.
 fn link(text: &str) -> Result<[u64; 2], String> {
-    let ends = text.split_once('-').and_then(|(one, other)| Some([node(one).ok()?, node(other).ok()?]));
+    let ends =
+        text.split_once('-').and_then(|(one, other)| Some([node(one).ok()?, node(other).ok()?]));
     ends.ok_or_else(|| format!("found {text:?}, expected two nodes, such as 1-3"))
 }
 

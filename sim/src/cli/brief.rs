@@ -1,12 +1,14 @@
 //! Shortens the times in a failure's text to three digits. Traces and records keep the exact ones.
 
 /// The units of times in messages, with their nanoseconds. Longer names come first.
-const UNITS: [(&str, u128); 5] = [(" ns", 1), ("ns", 1), ("us", 1_000), ("ms", 1_000_000), ("s", 1_000_000_000)];
+const UNITS: [(&str, u128); 5] =
+    [(" ns", 1), ("ns", 1), ("us", 1_000), ("ms", 1_000_000), ("s", 1_000_000_000)];
 
 /// The words before the time at which the checker of histories lists the possible states.
 const BEFORE: &str = "just before ";
 
-/// Rounds each time in a text: seconds to three decimals, and shorter spans to three digits. Quoted texts lose only their padding.
+/// Rounds each time in a text: seconds to three decimals, and shorter spans to three digits. Quoted
+/// texts lose only their padding.
 pub(crate) fn times(text: &str) -> String {
     let text = crate::run::text::without_padding(text);
     let (mut out, mut rest) = (String::new(), text.as_str());
@@ -24,8 +26,10 @@ pub(crate) fn times(text: &str) -> String {
         let is_of_word = |c: char| c.is_alphanumeric() || "._/-".contains(c);
         let len = match time(rest) {
             Some((ns, len)) if !rest[len..].starts_with(char::is_alphanumeric) => {
-                // The time of an event stays in seconds, so that the lines of a trace keep their columns.
-                let is_of_event = rest[..len].find('.').is_some_and(|at| len - at == ".123456789s".len());
+                // The time of an event stays in seconds, so that the lines of a trace keep their
+                // columns.
+                let is_of_event =
+                    rest[..len].find('.').is_some_and(|at| len - at == ".123456789s".len());
                 out += &if is_of_event { seconds(ns) } else { rounded(ns) };
                 rest = &rest[len..];
                 continue;
@@ -46,10 +50,14 @@ fn time(text: &str) -> Option<(u128, usize)> {
     let (unit, unit_ns) = UNITS.into_iter().find(|(unit, _)| rest.starts_with(unit))?;
     let (whole, decimals) = number.split_once('.').unwrap_or((number, ""));
     let digits = u128::from(format!("{whole}{decimals}").parse::<u64>().ok()?);
-    Some((digits * unit_ns / 10_u128.checked_pow(decimals.len().try_into().ok()?)?, number.len() + unit.len()))
+    Some((
+        digits * unit_ns / 10_u128.checked_pow(decimals.len().try_into().ok()?)?,
+        number.len() + unit.len(),
+    ))
 }
 
-/// The times with which the checker of histories ends an operation, as in `, 925384302..1256976472)`, and the text after them.
+/// The times with which the checker of histories ends an operation, as in
+/// `, 925384302..1256976472)`, and the text after them.
 fn interval(text: &str) -> Option<(String, &str)> {
     let (times, behind) = text.strip_prefix(", ")?.split_once(')')?;
     let (from, until) = times.split_once("..")?;
@@ -57,7 +65,14 @@ fn interval(text: &str) -> Option<(String, &str)> {
     if until.is_empty() && is_time(&from_ns) {
         return Some((format!("since {}", seconds(from_ns.into())), behind));
     }
-    Some((format!("{} to {}", seconds(from_ns.into()), seconds(until.parse().ok().filter(is_time)?.into())), behind))
+    Some((
+        format!(
+            "{} to {}",
+            seconds(from_ns.into()),
+            seconds(until.parse().ok().filter(is_time)?.into())
+        ),
+        behind,
+    ))
 }
 
 /// The time after [`BEFORE`], and the text after it.
@@ -72,8 +87,13 @@ fn seconds(ns: u128) -> String {
 }
 
 fn rounded(ns: u128) -> String {
-    let step = if ns >= 1_000_000_000 { 1_000_000 } else { 10_u128.pow(ns.max(1).ilog10().saturating_sub(2)) };
-    crate::scenario::Nanos(u64::try_from((ns + step / 2) / step * step).unwrap_or(u64::MAX)).to_string()
+    let step = if ns >= 1_000_000_000 {
+        1_000_000
+    } else {
+        10_u128.pow(ns.max(1).ilog10().saturating_sub(2))
+    };
+    crate::scenario::Nanos(u64::try_from((ns + step / 2) / step * step).unwrap_or(u64::MAX))
+        .to_string()
 }
 
 #[cfg(test)]
@@ -83,7 +103,10 @@ mod tests {
         for (text, brief) in [
             ("since 9359305899 ns, for 1234567 ns.", "since 9.359s, for 1.23ms."),
             ("9.466960067s #12797  n2 (999999 ns)", "9.467s #12797  n2 (1ms)"),
-            ("(get -> \"c1-2......c3-4..…...\", 925384302..1256976472)", "(get -> \"c1-2+6c3-4..…...\", 0.925s to 1.257s)"),
+            (
+                "(get -> \"c1-2......c3-4..…...\", 925384302..1256976472)",
+                "(get -> \"c1-2+6c3-4..…...\", 0.925s to 1.257s)",
+            ),
             ("c1-2.....…..... (wait...., 1..5)", "c1-2+… (wait...., 1..5)"),
             ("(unknown, 70000000..)", "(unknown, since 0.070s)"),
             ("just before 1543068808 the value", "just before 1.543s the value"),
@@ -92,8 +115,13 @@ mod tests {
         ] {
             assert_eq!(super::times(text), brief);
         }
-        for text in ["seeds/a-12345678s.ron", "put \"12345678 ns\" and `1234567ns`", "12345678 nsx", "1.2.3s, ü 7", "12345 syncs"]
-        {
+        for text in [
+            "seeds/a-12345678s.ron",
+            "put \"12345678 ns\" and `1234567ns`",
+            "12345678 nsx",
+            "1.2.3s, ü 7",
+            "12345 syncs",
+        ] {
             assert_eq!(super::times(text), text);
         }
     }

@@ -59,12 +59,20 @@ fn hunt(arguments: &Hunt) -> Result<u8, Refused> {
     let arena = arena(bug, arguments)?;
     let quarry = Quarry { arena, ..Quarry::new(bug, run::seed_or_said(arguments.seed)?) };
     let (hunted, stopped) = hunt_until(quarry, arguments)?;
-    let (id, base_seed, executions) = (bug.map_or("none", Mutant::id), quarry.base_seed, hunted.executions);
+    let (id, base_seed, executions) =
+        (bug.map_or("none", Mutant::id), quarry.base_seed, hunted.executions);
     let written = hunted.found.as_ref().map(|found| found.record.write(&arguments.out));
     if let Some(Found { record, property }) = &hunted.found {
-        eprintln!("{id}: {property} after {} from base seed {base_seed}: {}", counted(executions, "execution"), record.message);
+        eprintln!(
+            "{id}: {property} after {} from base seed {base_seed}: {}",
+            counted(executions, "execution"),
+            record.message
+        );
     } else {
-        eprintln!("{id}: nothing found in {} from base seed {base_seed}", counted(executions, "execution"));
+        eprintln!(
+            "{id}: nothing found in {} from base seed {base_seed}",
+            counted(executions, "execution")
+        );
     }
     let file = written.as_ref().and_then(|written| written.as_ref().ok());
     if let Some(file) = file {
@@ -95,9 +103,14 @@ fn hunt(arguments: &Hunt) -> Result<u8, Refused> {
 /// Hunts until something is found, the budget is spent, or Ctrl-C is pressed.
 fn hunt_until(quarry: Quarry, arguments: &Hunt) -> Result<(Hunted, Option<Stopped>), Refused> {
     let began = run::wall();
-    let budget_ns = arguments.budget.unwrap_or(if arguments.executions.is_some() { u64::MAX } else { BUDGET_NS });
+    let budget_ns = arguments.budget.unwrap_or(if arguments.executions.is_some() {
+        u64::MAX
+    } else {
+        BUDGET_NS
+    });
     let executions_max = arguments.executions.unwrap_or(u64::MAX);
-    let progress = Progress::new(arguments.executions.unwrap_or(0), "{spinner} {pos} executions, {elapsed}");
+    let progress =
+        Progress::new(arguments.executions.unwrap_or(0), "{spinner} {pos} executions, {elapsed}");
     let (bar, begun) = (progress.bar.clone(), Arc::new(AtomicU64::new(0)));
     let count = Arc::clone(&begun);
     let work = move || {
@@ -120,7 +133,10 @@ fn hunt_until(quarry: Quarry, arguments: &Hunt) -> Result<(Hunted, Option<Stoppe
         Ended::Done(hunted) => Ok((hunted?, None)),
         Ended::Interrupted | Ended::Enough => {
             let executions = begun.load(Ordering::Relaxed).saturating_sub(1);
-            Ok((Hunted { found: None, executions, virtual_ns: 0, cpu_ns: 0 }, Some(Stopped::Interrupted)))
+            Ok((
+                Hunted { found: None, executions, virtual_ns: 0, cpu_ns: 0 },
+                Some(Stopped::Interrupted),
+            ))
         }
     }
 }
@@ -130,10 +146,13 @@ fn arena(bug: Option<Mutant>, arguments: &Hunt) -> Result<ArenaKind, Refused> {
     let runs_it = Quarry::new(bug, 0).arena;
     let arena = arguments.arena.unwrap_or(runs_it);
     match bug {
-        Some(bug) if (bug.is_in_driver() || bug.is_in_handle()) && arena != runs_it => Err(Refused(format!(
-            "found --arena {arena} for {}, which is in the driver; expected an arena that runs it: {runs_it}",
-            bug.id()
-        ))),
+        Some(bug) if (bug.is_in_driver() || bug.is_in_handle()) && arena != runs_it => {
+            Err(Refused(format!(
+                "found --arena {arena} for {}, which is in the driver; expected an arena that runs \
+                 it: {runs_it}",
+                bug.id()
+            )))
+        }
         _ => Ok(arena),
     }
 }

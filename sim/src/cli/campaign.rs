@@ -1,7 +1,8 @@
 //! A campaign from its first run to its exit code.
 //!
-//! Workers run on threads of their own. All results are shared, so that they can be summed up at any moment: at the end,
-//! on Ctrl-C, or when the time is over. Not here: the choice of runs ([`super::run`]). Read next: [`super::failures`].
+//! Workers run on threads of their own. All results are shared, so that they can be summed up at
+//! any moment: at the end, on Ctrl-C, or when the time is over. Not here: the choice of runs
+//! ([`super::run`]). Read next: [`super::failures`].
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -44,10 +45,18 @@ pub(super) struct Campaign {
 
 impl Campaign {
     /// Prepares a campaign. Checks first that its files can be written.
-    pub fn new(scenarios: Scenarios, jobs: Vec<Job>, arguments: &Run) -> Result<Arc<Self>, Refused> {
+    pub fn new(
+        scenarios: Scenarios,
+        jobs: Vec<Job>,
+        arguments: &Run,
+    ) -> Result<Arc<Self>, Refused> {
         arguments.aftermath.check()?;
         let failures = Failures::new(arguments.out.as_deref(), Recorded::SomeOfProperty)?;
-        let histories = arguments.history_out.as_deref().map(|folder| Histories::new(folder, &scenarios.named)).transpose()?;
+        let histories = arguments
+            .history_out
+            .as_deref()
+            .map(|folder| Histories::new(folder, &scenarios.named))
+            .transpose()?;
         let options = Options { history: histories.is_some(), ..Options::default() };
         Ok(Arc::new(Self {
             how: How { arena: arguments.arena, options, ..How::default() },
@@ -56,7 +65,10 @@ impl Campaign {
             failures,
             histories,
             watchdog: Watchdog::call(),
-            progress: Progress::new(jobs.len() as u64, "{bar:30} {pos}/{len} runs, {eta} left  {msg}"),
+            progress: Progress::new(
+                jobs.len() as u64,
+                "{bar:30} {pos}/{len} runs, {eta} left  {msg}",
+            ),
             failed: AtomicU64::new(0),
             fail_fast: arguments.fail_fast,
             stop: AtomicBool::new(false),
@@ -65,7 +77,8 @@ impl Campaign {
         }))
     }
 
-    /// Greets, runs all jobs and prints the results. Returns the exit code. Ctrl-C has a summary from the greeting on.
+    /// Greets, runs all jobs and prints the results. Returns the exit code. Ctrl-C has a summary
+    /// from the greeting on.
     pub fn run(self: &Arc<Self>, base_seed: Option<u64>, greeting: String, arguments: &Run) -> u8 {
         let began_ns = wall();
         let is_over = || arguments.time_limit.is_some_and(|limit_ns| wall() - began_ns >= limit_ns);
@@ -92,39 +105,64 @@ impl Campaign {
         if arguments.strict {
             results.be_strict();
         }
-        // Closed after the sums were taken. Otherwise a failure in between would be counted but not named.
+        // Closed after the sums were taken. Otherwise a failure in between would be counted but not
+        // named.
         let failures = self.failures.close();
         self.watchdog.dismiss();
         self.failures.count_late_ones(&mut results.report.tallies);
 
-        let (mut json, report) = (RunJson::new(&results, failures, arguments.seed.is_some()), &results.report);
+        let (mut json, report) =
+            (RunJson::new(&results, failures, arguments.seed.is_some()), &results.report);
         (json.wall_ns, json.base_seed, json.stopped) = (wall() - began_ns, base_seed, stopped);
         json.panics = report.panicked.iter().map(|(job, said)| self.panic(job, said)).collect();
-        eprint!("{}{}", summary::whole(&results, arguments.verbose), summary::answers(&json.answers));
-        results.each().flat_map(|(at, ..)| results.vacuity(at)).for_each(|sentence| eprintln!("\n{sentence}"));
+        eprint!(
+            "{}{}",
+            summary::whole(&results, arguments.verbose),
+            summary::answers(&json.answers)
+        );
+        results
+            .each()
+            .flat_map(|(at, ..)| results.vacuity(at))
+            .for_each(|sentence| eprintln!("\n{sentence}"));
         eprintln!("{}", summary::speed(json.virtual_ns, json.cpu_ns, json.wall_ns));
         if arguments.json {
-            // Serialization fails only for maps with keys that JSON does not allow, and there are none.
+            // Serialization fails only for maps with keys that JSON does not allow, and there are
+            // none.
             let _ = output::json(&json);
         }
 
-        let unwritten = arguments.junit.as_ref().and_then(|file| write(file, &junit::xml(&junit::cases(&results, &json))).err());
-        let refused = if let Ended::Done(Err((name, error))) = ended { Some(format!("{name}: {error}")) } else { None };
+        let unwritten = arguments
+            .junit
+            .as_ref()
+            .and_then(|file| write(file, &junit::xml(&junit::cases(&results, &json))).err());
+        let refused = if let Ended::Done(Err((name, error))) = ended {
+            Some(format!("{name}: {error}"))
+        } else {
+            None
+        };
         self.stop.store(true, Ordering::Relaxed);
-        if !self.failures.finish(Some(&arguments.aftermath).filter(|_| stopped != Some(Stopped::Interrupted)), self.workers) {
+        if !self.failures.finish(
+            Some(&arguments.aftermath).filter(|_| stopped != Some(Stopped::Interrupted)),
+            self.workers,
+        ) {
             json.stopped = Some(Stopped::Interrupted);
         }
         self.end(&json, report, refused.or(unwritten.map(|Refused(why)| why)))
     }
 
-    /// Prints panics, and the reason for missing runs. They come last, because people look for them first.
-    /// Returns the exit code.
+    /// Prints panics, and the reason for missing runs. They come last, because people look for them
+    /// first. Returns the exit code.
     fn end(&self, json: &RunJson, report: &Report, refused: Option<String>) -> u8 {
         for PanicJson { name, seed, message, replay } in &json.panics {
             eprintln!("\n{name} seed {seed}: {}\n  again: {replay}", program().blame(message));
         }
         if let Some(stopped) = json.stopped {
-            eprintln!("\n{}: {} of {} ended", stopped.describe(), json.runs, counted(self.runs(), "run"));
+            eprintln!(
+                "\n{}: {} of {} ended",
+                stopped.describe(),
+                json.runs,
+                counted(self.runs(), "run")
+            );
         }
         let lost = refused.into_iter().chain(self.histories.as_ref().and_then(Histories::lost));
         let is_incomplete = lost.inspect(|why| eprintln!("{why}")).count() > 0;
@@ -192,12 +230,17 @@ impl Listener for Campaign {
             }
         }
         self.watchdog.ended(&self.command(job));
-        self.progress.bar.set_message(shown::name(&self.scenarios.named[job.scenario].name).into_owned());
+        self.progress
+            .bar
+            .set_message(shown::name(&self.scenarios.named[job.scenario].name).into_owned());
         self.progress.bar.inc(1);
     }
 
     fn panicked(&self, job: &Job, said: &str) {
-        self.progress.say(&format!("{} seed {}: squall panicked: {said}", self.scenarios.named[job.scenario].name, job.seed));
+        self.progress.say(&format!(
+            "{} seed {}: squall panicked: {said}",
+            self.scenarios.named[job.scenario].name, job.seed
+        ));
         self.watchdog.ended(&self.command(job));
     }
 }

@@ -1,4 +1,5 @@
-//! `squall crashpoints`: crashes a node at every disk operation of a run, and again at every operation of the recovery.
+//! `squall crashpoints`: crashes a node at every disk operation of a run, and again at every
+//! operation of the recovery.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -60,7 +61,8 @@ pub(super) fn crashpoints(arguments: &Crashpoints) -> Result<u8, Refused> {
     let in_recovery = arguments.only.is_some_and(|only| only.again.is_some());
     let has_crashed = if in_recovery { walked.recovery_points > 0 } else { walked.points > 0 };
     let otherwise = if has_crashed { Verdict::Pass } else { Verdict::Vacuous };
-    let verdict = walked.failures.first().map_or(otherwise, |(_, violation)| Verdict::of(violation.property));
+    let verdict =
+        walked.failures.first().map_or(otherwise, |(_, violation)| Verdict::of(violation.property));
     if arguments.json {
         output::json(&json(&scenario.named[0].name, seed, verdict, stopped, &walked))?;
     } else {
@@ -76,7 +78,8 @@ pub(super) fn crashpoints(arguments: &Crashpoints) -> Result<u8, Refused> {
 
 /// Walks to the end of the run. After Ctrl-C, returns the part that was walked so far.
 fn walk_until(plan: &Arc<Plan>, how: How, part: Part) -> Result<(Walk, Option<Stopped>), Refused> {
-    let progress = Arc::new(Progress::new(plan.safety.0, "{bar:40} {percent:>3} %  {msg}  {elapsed}"));
+    let progress =
+        Arc::new(Progress::new(plan.safety.0, "{bar:40} {percent:>3} %  {msg}  {elapsed}"));
     let so_far = Arc::new(Mutex::new(Walk::default()));
     let latest = || so_far.lock().unwrap_or_else(PoisonError::into_inner).clone();
     let span_ns = plan.safety.0.max(1);
@@ -93,7 +96,13 @@ fn walk_until(plan: &Arc<Plan>, how: How, part: Part) -> Result<(Walk, Option<St
         })
     };
     let tick = || {
-        progress.tick(|| format!("{} % of the run, {}", progress.bar.position() * 100 / span_ns, points(&latest())));
+        progress.tick(|| {
+            format!(
+                "{} % of the run, {}",
+                progress.bar.position() * 100 / span_ns,
+                points(&latest())
+            )
+        });
         false
     };
     let ended = interrupt::until(tick, work);
@@ -110,7 +119,11 @@ fn points(walk: &Walk) -> String {
 
 /// The command that repeats the walk.
 fn again(arguments: &Crashpoints, seed: u64) -> String {
-    let again = format!("{} crashpoints {} --seed {seed}", shell::command(), shell::quoted(&arguments.scenario));
+    let again = format!(
+        "{} crashpoints {} --seed {seed}",
+        shell::command(),
+        shell::quoted(&arguments.scenario)
+    );
     #[cfg(feature = "mutants")]
     let again = arguments.bug.iter().fold(again, |again, bug| format!("{again} --bug {bug}"));
     again
@@ -118,7 +131,10 @@ fn again(arguments: &Crashpoints, seed: u64) -> String {
 
 fn show(scenario: &str, seed: u64, again: &str, walked: &Walk, verdict: Verdict) {
     let Walk { points, recovery_points, facts, failures } = walked;
-    println!("{scenario} seed {seed}: {}, and {recovery_points} in the recoveries from them", counted(*points, "crash point"));
+    println!(
+        "{scenario} seed {seed}: {}, and {recovery_points} in the recoveries from them",
+        counted(*points, "crash point")
+    );
     let Facts { disk_operations, rotations, truncations_over_segments, votes, commits } = facts;
     let of_log = format!(
         ", {} at a node, {} over segments, {}, {}",
@@ -132,18 +148,31 @@ fn show(scenario: &str, seed: u64, again: &str, walked: &Walk, verdict: Verdict)
     for (point, violation) in failures {
         println!("\n{point}: {}\n  {}", headline(violation.property), violation.message);
         for because in &violation.evidence {
-            println!("  because of event {} at {}: {}", because.event, Seconds(because.at_ns), because.what);
+            println!(
+                "  because of event {} at {}: {}",
+                because.event,
+                Seconds(because.at_ns),
+                because.what
+            );
         }
         println!("  again: {again} --only {point}");
     }
     match verdict {
         Verdict::Pass => println!("  all well"),
-        Verdict::Vacuous if failures.is_empty() => println!("  found no such crash point in this run, so nothing was tested"),
+        Verdict::Vacuous if failures.is_empty() => {
+            println!("  found no such crash point in this run, so nothing was tested")
+        }
         _ => {}
     }
 }
 
-fn json<'a>(name: &'a str, seed: u64, verdict: Verdict, stopped: Option<Stopped>, walked: &Walk) -> CrashpointsJson<'a> {
+fn json<'a>(
+    name: &'a str,
+    seed: u64,
+    verdict: Verdict,
+    stopped: Option<Stopped>,
+    walked: &Walk,
+) -> CrashpointsJson<'a> {
     let failure = |(point, violation): &(Point, Box<Violation>)| CrashFailureJson {
         point: point.to_string(),
         property: violation.property.name(),

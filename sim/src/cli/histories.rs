@@ -18,14 +18,18 @@ pub(super) struct Histories {
 impl Histories {
     /// Makes the folder.
     pub fn new(folder: &Path, scenarios: &[Named]) -> Result<Self, Refused> {
-        std::fs::create_dir_all(folder).map_err(|error| Refused(format!("{}: {error}", super::shown::path(folder))))?;
+        std::fs::create_dir_all(folder)
+            .map_err(|error| Refused(format!("{}: {error}", super::shown::path(folder))))?;
         let names = scenarios.iter().map(|named| named.name.clone()).collect();
         Ok(Self { folder: folder.to_owned(), names, failed: Mutex::new(None) })
     }
 
     /// Writes the history of a run, if the run has ended.
     pub fn write(&self, job: &Job, judged: &Judged) {
-        let Some(text) = judged.outcome.as_ref().and_then(|outcome| outcome.history.as_ref()) else { return };
+        let Some(text) = judged.outcome.as_ref().and_then(|outcome| outcome.history.as_ref())
+        else {
+            return;
+        };
         let path = self.path(job);
         if let Err(error) = std::fs::write(&path, text) {
             let mut failed = self.failed.lock().unwrap_or_else(PoisonError::into_inner);
@@ -33,7 +37,8 @@ impl Histories {
         }
     }
 
-    /// `NAME-SEED.jsonl`. If an earlier scenario has the same name, the scenario's place in the list comes between name and seed.
+    /// `NAME-SEED.jsonl`. If an earlier scenario has the same name, the scenario's place in the
+    /// list comes between name and seed.
     fn path(&self, job: &Job) -> PathBuf {
         let name = &self.names[job.scenario];
         let is_first = !self.names[..job.scenario].contains(name);

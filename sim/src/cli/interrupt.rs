@@ -1,7 +1,8 @@
 //! Ctrl-C, which ends any command within a second, even in the middle of its work.
 //!
-//! Commands with a summary do their work through [`until`]. It starts a thread for the work, and abandons the thread on Ctrl-C,
-//! so that the command can print its summary. Any other command ends at once. So does every command on the second Ctrl-C.
+//! Commands with a summary do their work through [`until`]. It starts a thread for the work, and
+//! abandons the thread on Ctrl-C, so that the command can print its summary. Any other command ends
+//! at once. So does every command on the second Ctrl-C.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::mpsc::{RecvTimeoutError, sync_channel};
@@ -60,7 +61,8 @@ enum News<T> {
     Interrupted,
 }
 
-/// Does some work on a thread of its own. Returns when the work is done, on Ctrl-C, or when `is_enough` returns true.
+/// Does some work on a thread of its own. Returns when the work is done, on Ctrl-C, or when
+/// `is_enough` returns true.
 ///
 /// # Panics
 /// If the work panics.
@@ -81,7 +83,9 @@ pub(super) fn until<T: Send + 'static>(
             Ok(News::Done(Ok(result))) => break Ended::Done(result),
             // Panics again on this thread, which reports the message.
             Ok(News::Done(Err(said))) => panic!("{said}"),
-            Ok(News::Interrupted) | Err(RecvTimeoutError::Disconnected) => break Ended::Interrupted,
+            Ok(News::Interrupted) | Err(RecvTimeoutError::Disconnected) => {
+                break Ended::Interrupted;
+            }
             Err(RecvTimeoutError::Timeout) if is_enough() => break Ended::Enough,
             Err(RecvTimeoutError::Timeout) => {}
         }

@@ -16,15 +16,31 @@ pub(super) struct Case {
 pub(super) fn cases(results: &Results<'_>, json: &RunJson) -> Vec<Case> {
     let case = |at: usize| {
         let (name, tally) = (results.scenarios[at].name.clone(), &results.report.tallies[at]);
-        let panics = json.panics.iter().filter(|it| it.name == name).map(|it| (it.seed, &*it.message, &it.replay));
+        let panics = json
+            .panics
+            .iter()
+            .filter(|it| it.name == name)
+            .map(|it| (it.seed, &*it.message, &it.replay));
         let verdict = panics.clone().next().map_or(tally.verdict, |_| Some(Verdict::Panic));
 
-        let failures = json.failures.iter().filter(|it| it.name == name).map(|it| (it.seed, &*it.message, &it.replay));
-        let mut lines =
-            Vec::from_iter(panics.chain(failures).map(|(seed, what, replay)| format!("seed {seed}: {what}; again: {replay}")));
+        let failures = json
+            .failures
+            .iter()
+            .filter(|it| it.name == name)
+            .map(|it| (it.seed, &*it.message, &it.replay));
+        let mut lines = Vec::from_iter(
+            panics
+                .chain(failures)
+                .map(|(seed, what, replay)| format!("seed {seed}: {what}; again: {replay}")),
+        );
         lines.extend(results.vacuity(at));
         lines.extend(results.not_judged(at).into_iter().map(|what| format!("not judged: {what}")));
-        lines.extend(tally.untried.iter().map(|(place, why)| format!("fault {place} is untried: {}", why.name())));
+        lines.extend(
+            tally
+                .untried
+                .iter()
+                .map(|(place, why)| format!("fault {place} is untried: {}", why.name())),
+        );
         Case { name, cpu_ns: tally.cpu_ns, verdict, lines }
     };
     (0..results.scenarios.len()).map(case).collect()
@@ -38,24 +54,41 @@ pub(super) fn xml(cases: &[Case]) -> String {
             Some(Verdict::Pass) => format!("<system-out>{text}</system-out>"),
             None | Some(Verdict::Unavailable) => {
                 skipped += 1;
-                format!(r#"<skipped message="{}"/>"#, verdict.map_or("no run has ended", Verdict::name))
+                format!(
+                    r#"<skipped message="{}"/>"#,
+                    verdict.map_or("no run has ended", Verdict::name)
+                )
             }
             Some(verdict) => {
                 failures += 1;
                 format!(r#"<failure message="{0}" type="{0}">{text}</failure>"#, verdict.name())
             }
         };
-        let (name, seconds, ms) = (escaped(name), cpu_ns / 1_000_000_000, cpu_ns / 1_000_000 % 1_000);
-        body += &format!("  <testcase classname=\"squall\" name=\"{name}\" time=\"{seconds}.{ms:03}\">{result}</testcase>\n");
+        let (name, seconds, ms) =
+            (escaped(name), cpu_ns / 1_000_000_000, cpu_ns / 1_000_000 % 1_000);
+        body += &format!(
+            "  <testcase classname=\"squall\" name=\"{name}\" \
+             time=\"{seconds}.{ms:03}\">{result}</testcase>\n"
+        );
     }
 
-    let suite =
-        format!(r#"<testsuite name="squall" tests="{}" failures="{failures}" errors="0" skipped="{skipped}">"#, cases.len());
-    format!("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites>\n{suite}\n{body}</testsuite>\n</testsuites>\n")
+    let suite = format!(
+        r#"<testsuite name="squall" tests="{}" failures="{failures}" errors="0" skipped="{skipped}">"#,
+        cases.len()
+    );
+    format!(
+        "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n\
+         <testsuites>\n\
+         {suite}\n\
+         {body}</testsuite>\n</testsuites>\n"
+    )
 }
 
 /// XML cannot hold control characters, not even as references.
 fn escaped(text: &str) -> String {
-    let text = text.replace(|sign: char| sign.is_control() && sign != '\n' || matches!(sign, '\u{fffe}' | '\u{ffff}'), " ");
+    let text = text.replace(
+        |sign: char| sign.is_control() && sign != '\n' || matches!(sign, '\u{fffe}' | '\u{ffff}'),
+        " ",
+    );
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }

@@ -9,7 +9,8 @@ use crate::extras::ScenarioExtras;
 use crate::plan::Plan;
 use crate::scenario::{ScenarioError, Source};
 
-/// Each list has one item for each scenario. They are apart because a sweep takes a slice of [`Named`].
+/// Each list has one item for each scenario. They are apart because a sweep takes a slice of
+/// [`Named`].
 #[derive(Default)]
 pub(crate) struct Scenarios {
     pub named: Vec<Named>,
@@ -50,7 +51,8 @@ impl Scenarios {
     /// The command that runs a job again.
     pub fn replay(&self, job: &Job, arena: ArenaKind) -> String {
         let (scenario, seed) = (&self.arguments[job.scenario], job.seed);
-        let arena = if arena == ArenaKind::default() { String::new() } else { format!(" --arena {arena}") };
+        let arena =
+            if arena == ArenaKind::default() { String::new() } else { format!(" --arena {arena}") };
         format!("{} replay {scenario} --seed {seed}{arena}", shell::command())
     }
 }

@@ -1,9 +1,9 @@
 //! The `squall` command: arguments in, exit code out.
 //!
-//! This is the edge of the project: the wall clock, the terminal and files are used here, and never inside of a run. Exit
-//! codes: 0 pass, 1 differs (`diff`) or not found (`bugs hunt`), 2 usage, bad input or lost output, 10 to 16 see
-//! [`Verdict`](crate::campaign::verdict::Verdict), 17 a damaged log (`wal`), 18 a program that is not supported,
-//! 70 a panic of squall itself, 130 interrupted.
+//! This is the edge of the project: the wall clock, the terminal and files are used here, and never
+//! inside of a run. Exit codes: 0 pass, 1 differs (`diff`) or not found (`bugs hunt`), 2 usage, bad
+//! input or lost output, 10 to 16 see [`Verdict`](crate::campaign::verdict::Verdict), 17 a damaged
+//! log (`wal`), 18 a program that is not supported, 70 a panic of squall itself, 130 interrupted.
 
 #[macro_use]
 mod printing;
@@ -93,7 +93,8 @@ pub(crate) fn main_with(command: &'static str, words: Vec<OsString>) -> u8 {
     let cli = match Cli::try_parse_from(&words) {
         Ok(cli) => cli,
         Err(error) => {
-            // Help and version arrive here, too. They are no errors, and neither is a broken pipe while they are printed.
+            // Help and version arrive here, too. They are no errors, and neither is a broken pipe
+            // while they are printed.
             let error = terminal::escaped_error::<Cli>(error, words);
             let _ = error.print();
             return u8::try_from(error.exit_code()).unwrap_or(USAGE);

@@ -1,4 +1,5 @@
-//! The output of campaigns for programs: one JSON line. Also prints the JSON lines of other commands.
+//! The output of campaigns for programs: one JSON line. Also prints the JSON lines of other
+//! commands.
 //!
 //! Fields are never renamed. Not here: the summary for people ([`super::summary`]).
 
@@ -144,7 +145,8 @@ pub(super) struct CheckersJson {
 impl From<ArenaKind> for CheckersJson {
     fn from(arena: ArenaKind) -> Self {
         let (ran, not_run) = super::program::program().system.properties(arena);
-        let names = |properties: Vec<Property>| properties.into_iter().map(Property::name).collect();
+        let names =
+            |properties: Vec<Property>| properties.into_iter().map(Property::name).collect();
         Self { ran: names(ran), not_run: names(not_run) }
     }
 }
@@ -171,7 +173,12 @@ impl RunJson {
             messages: sum(|tally| tally.messages),
             operations: sum(|tally| tally.operations),
             unknown: sum(|tally| tally.unknown),
-            max_in_flight: report.tallies.iter().map(|tally| tally.max_in_flight).max().unwrap_or(0),
+            max_in_flight: report
+                .tallies
+                .iter()
+                .map(|tally| tally.max_in_flight)
+                .max()
+                .unwrap_or(0),
             traffic: traffic(report).into(),
             virtual_ns: sum(|tally| tally.virtual_ns),
             cpu_ns: sum(|tally| tally.cpu_ns),
@@ -181,7 +188,10 @@ impl RunJson {
             checkers: report.arena.into(),
             judged,
             excused,
-            results: results.each().map(|(at, ..)| ResultJson::new(results, at, one_seed)).collect(),
+            results: results
+                .each()
+                .map(|(at, ..)| ResultJson::new(results, at, one_seed))
+                .collect(),
             failures,
             answers: results.details.answers.clone(),
             panics: Vec::new(),
@@ -191,7 +201,8 @@ impl RunJson {
 
 impl ResultJson {
     fn new(results: &Results<'_>, at: usize, one_seed: bool) -> Self {
-        let (named, tally, arena) = (&results.scenarios[at], &results.report.tallies[at], results.report.arena);
+        let (named, tally, arena) =
+            (&results.scenarios[at], &results.report.tallies[at], results.report.arena);
         Self {
             name: named.name.clone(),
             arena: arena.name(),
@@ -215,7 +226,11 @@ impl ResultJson {
 
 fn untried(named: &Named, tally: &Tally) -> Vec<UntriedJson> {
     let json = |(&fault, why): (&usize, &Untried)| {
-        Some(UntriedJson { fault, kind: named.scenario.faults.get(fault)?.what.kind(), why: why.name() })
+        Some(UntriedJson {
+            fault,
+            kind: named.scenario.faults.get(fault)?.what.kind(),
+            why: why.name(),
+        })
     };
     tally.untried.iter().filter_map(json).collect()
 }

@@ -1,4 +1,5 @@
-//! Macros that replace those of the standard library for the whole command line. They print through `squall_ctl::terminal`.
+//! Macros that replace those of the standard library for the whole command line. They print through
+//! `squall_ctl::terminal`.
 
 macro_rules! print {
     ($($text:tt)*) => { squall_ctl::terminal::out(format_args!($($text)*)) };

@@ -1,4 +1,5 @@
-//! The system that this process tests. `squall` tests the key-value store, and a user's test target tests the user's system.
+//! The system that this process tests. `squall` tests the key-value store, and a user's test target
+//! tests the user's system.
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -40,7 +41,11 @@ impl Program {
     /// Reads a scenario.
     pub fn read(&self, source: &Source) -> Result<(Named, ScenarioExtras), ScenarioError> {
         let explain = |error| match record::is_record(&source.text) {
-            true => ScenarioError::of_file(&*source.file, "a record", "a scenario; `replay` without `--seed` runs a record"),
+            true => ScenarioError::of_file(
+                &*source.file,
+                "a record",
+                "a scenario; `replay` without `--seed` runs a record",
+            ),
             false => error,
         };
         self.system.read(source, scenario::load::is_bundled(source)).map_err(explain)
@@ -53,17 +58,23 @@ impl Program {
 
     pub fn parse_record(&self, file: &str, text: &str) -> Result<Record, ScenarioError> {
         let record = Record::parse_of(self.name.as_deref(), file, text)?;
-        let locate = |invalid: scenario::Invalid| ScenarioError::locate(file, text, &invalid.within("plan"));
-        self.system.admit(&record.plan.clients, &scenario::Path::new().field("clients")).map_err(locate)?;
+        let locate =
+            |invalid: scenario::Invalid| ScenarioError::locate(file, text, &invalid.within("plan"));
+        self.system
+            .admit(&record.plan.clients, &scenario::Path::new().field("clients"))
+            .map_err(locate)?;
         if self.system.support().has_listed_kinds {
-            scenario::fault::check_kinds(record.plan.faults.iter().map(|fault| &fault.what)).map_err(locate)?;
+            scenario::fault::check_kinds(record.plan.faults.iter().map(|fault| &fault.what))
+                .map_err(locate)?;
         }
         Ok(record)
     }
 
-    /// The one to blame for a fault that was left out: a system that cannot meet all faults, or else the arena.
+    /// The one to blame for a fault that was left out: a system that cannot meet all faults, or
+    /// else the arena.
     pub fn lacking(&self, arena: &str) -> String {
-        let name = if self.system.has_programs() { Some("a program") } else { self.name.as_deref() };
+        let name =
+            if self.system.has_programs() { Some("a program") } else { self.name.as_deref() };
         name.filter(|_| !self.system.support().cannot.is_empty()).unwrap_or(arena).to_owned()
     }
 
@@ -86,22 +97,29 @@ pub(crate) fn program() -> &'static Program {
     })
 }
 
-/// Takes the options for programs out of a command line, or from a record that it names, and makes them the system of this
-/// process. Returns the text that other commands must repeat.
+/// Takes the options for programs out of a command line, or from a record that it names, and makes
+/// them the system of this process. Returns the text that other commands must repeat.
 pub(super) fn choose_programs(line: &mut Vec<OsString>) -> Result<Option<String>, String> {
     let recorded = Options::recorded(line);
     let mut words = Options::take_words(line, recorded.is_some());
     if let Some(recorded) = &recorded {
         let kept = shlex::split(recorded).unwrap_or_default();
-        let kept = Vec::from_iter(kept.chunks(2).filter(|option| words.chunks(2).all(|given| given[0] != option[0])));
+        let kept = Vec::from_iter(
+            kept.chunks(2).filter(|option| words.chunks(2).all(|given| given[0] != option[0])),
+        );
         words.extend(kept.concat());
         eprintln!("the record runs: {}", Options::text(&words));
     }
     if words.is_empty() {
         return Ok(None);
     }
-    let (options, text) = (Options::try_parse_from(&words).map_err(|error| error.to_string())?, Options::text(&words));
-    let (name, system) = (recorded.or_else(|| Some(text.clone())), Box::leak(programs::system(options)?));
-    Program { name, prefix: words, system, scenarios: Box::new(|| Ok(programs::scenarios())) }.install();
+    let (options, text) = (
+        Options::try_parse_from(&words).map_err(|error| error.to_string())?,
+        Options::text(&words),
+    );
+    let (name, system) =
+        (recorded.or_else(|| Some(text.clone())), Box::leak(programs::system(options)?));
+    Program { name, prefix: words, system, scenarios: Box::new(|| Ok(programs::scenarios())) }
+        .install();
     Ok(Some(text))
 }

@@ -1,4 +1,5 @@
-//! The progress of a long command, on standard error: a bar on a terminal, elsewhere a line from time to time.
+//! The progress of a long command, on standard error: a bar on a terminal, elsewhere a line from
+//! time to time.
 
 use std::io::{self, IsTerminal as _};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -8,7 +9,8 @@ use indicatif::{ProgressBar, ProgressStyle};
 
 use super::run::wall;
 
-/// The shortest time between two lines. Later it is a quarter of the time that has passed, so that a long run prints few lines.
+/// The shortest time between two lines. Later it is a quarter of the time that has passed, so that
+/// a long run prints few lines.
 const LINE_NS: u64 = 5_000_000_000;
 
 /// The progress of a command towards a number.
@@ -29,7 +31,12 @@ impl Progress {
         }
         bar.enable_steady_tick(Duration::from_millis(200));
         let began_ns = wall();
-        Self { bar, is_terminal: io::stderr().is_terminal(), began_ns, next_line_ns: AtomicU64::new(began_ns + LINE_NS) }
+        Self {
+            bar,
+            is_terminal: io::stderr().is_terminal(),
+            began_ns,
+            next_line_ns: AtomicU64::new(began_ns + LINE_NS),
+        }
     }
 
     /// Prints a line if standard error is not a terminal and the last line is long enough ago.

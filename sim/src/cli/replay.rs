@@ -44,9 +44,14 @@ struct ReplayJson {
 
 pub(super) fn replay(arguments: &Replay) -> Result<u8, Refused> {
     let record = record(arguments)?;
-    if let Some(record) = record.as_ref().filter(|record| arguments.arena.is_some_and(|arena| arena != record.arena())) {
+    if let Some(record) = record
+        .as_ref()
+        .filter(|record| arguments.arena.is_some_and(|arena| arena != record.arena()))
+    {
         let arena = record.arena();
-        return Err(Refused(format!("found --arena beside a record of the arena {arena}, expected neither or the same")));
+        return Err(Refused(format!(
+            "found --arena beside a record of the arena {arena}, expected neither or the same"
+        )));
     }
     let is_record = record.is_some();
     let (mut replayed, how) = match record {
@@ -55,7 +60,8 @@ pub(super) fn replay(arguments: &Replay) -> Result<u8, Refused> {
     };
     // A user's code may hang, so further runs get a time limit.
     let how = How { apart: program().name.is_some(), ..how };
-    // The fingerprint does not cover a user's sources. Another hash then means that they have changed.
+    // The fingerprint does not cover a user's sources. Another hash then means that they have
+    // changed.
     replayed.same_hash = replayed.same_hash.filter(|is_same| *is_same || program().name.is_none());
     if let Some(event) = arguments.debug_at {
         program()
@@ -97,9 +103,11 @@ pub(super) fn replay(arguments: &Replay) -> Result<u8, Refused> {
             story: arguments.story.then_some(story),
         })?;
     }
-    let verdict = if replayed.same_hash == Some(false) { Verdict::Nondeterminism } else { judged.verdict() };
+    let verdict =
+        if replayed.same_hash == Some(false) { Verdict::Nondeterminism } else { judged.verdict() };
     match (traced, &arguments.trace_out) {
-        // A reader may close a pager early, which is not an error. Other errors are reported at the end.
+        // A reader may close a pager early, which is not an error. Other errors are reported at the
+        // end.
         (Err(error), None) => terminal::keep(Err(error)),
         (Err(error), Some(file)) => {
             eprintln!("{}: {error}", file.display());
@@ -110,7 +118,8 @@ pub(super) fn replay(arguments: &Replay) -> Result<u8, Refused> {
     Ok(verdict.code())
 }
 
-/// Replays a record. Programs may have no test target, so their changed trace gets its other seeds here.
+/// Replays a record. Programs may have no test target, so their changed trace gets its other seeds
+/// here.
 fn guarded(record: &Record) -> Result<Replayed, Refused> {
     let replayed = replay::replay_on(program().system, record)?;
     let events = if program().system.has_programs() && !replayed.edited { 1_000_000 } else { 0 };
@@ -119,7 +128,10 @@ fn guarded(record: &Record) -> Result<Replayed, Refused> {
     }
     let Retried { tries, failed, .. } = retry(program().system, record, &replayed.judged, events)?;
     if tries > 0 {
-        eprintln!("the trace has changed, so the plan was tried with {}", counted(tries, "other seed"));
+        eprintln!(
+            "the trace has changed, so the plan was tried with {}",
+            counted(tries, "other seed")
+        );
     }
     Ok(match failed {
         Some(ran) => Replayed { judged: ran.judged, ..replayed },
@@ -144,7 +156,11 @@ fn record(arguments: &Replay) -> Result<Option<Record>, Refused> {
         return Ok(None);
     }
     let text = read_file(path)?;
-    if crate::seeds::record::is_record(&text) { Ok(Some(program().parse_record(&arguments.what, &text)?)) } else { Ok(None) }
+    if crate::seeds::record::is_record(&text) {
+        Ok(Some(program().parse_record(&arguments.what, &text)?))
+    } else {
+        Ok(None)
+    }
 }
 
 fn seed(arguments: &Replay) -> Result<(Replayed, How), Refused> {
@@ -169,19 +185,32 @@ fn wants_trace(arguments: &Replay) -> bool {
     prints_trace(arguments) || arguments.trace_out.is_some() || is_logged()
 }
 
-/// A choice of events implies a printed trace, unless it belongs to a file or a log, or the output is JSON.
+/// A choice of events implies a printed trace, unless it belongs to a file or a log, or the output
+/// is JSON.
 fn prints_trace(arguments: &Replay) -> bool {
-    let chooses = arguments.from.is_some() || arguments.until.is_some() || filter(arguments).is_set();
+    let chooses =
+        arguments.from.is_some() || arguments.until.is_some() || filter(arguments).is_set();
     arguments.trace || chooses && arguments.trace_out.is_none() && !arguments.json && !is_logged()
 }
 
 fn filter(arguments: &Replay) -> Filter {
     let Replay { node, link, kind, no_clients, .. } = arguments;
-    Filter { nodes: node.clone(), links: link.clone(), kinds: kind.clone(), no_clients: *no_clients }
+    Filter {
+        nodes: node.clone(),
+        links: link.clone(),
+        kinds: kind.clone(),
+        no_clients: *no_clients,
+    }
 }
 
 /// Prints the first difference between the trace of this build and that of another one.
-fn against(binary: &Path, what: &str, is_record: bool, plan: &Arc<Plan>, how: How) -> Result<u8, Refused> {
+fn against(
+    binary: &Path,
+    what: &str,
+    is_record: bool,
+    plan: &Arc<Plan>,
+    how: How,
+) -> Result<u8, Refused> {
     let mut command = Command::new(binary);
     command.args(&program().prefix).args(["replay", what, "--trace"]);
     if !is_record {
@@ -189,10 +218,14 @@ fn against(binary: &Path, what: &str, is_record: bool, plan: &Arc<Plan>, how: Ho
     }
     let name = super::shown::path(binary).to_string();
     let output = command.output().map_err(|error| Refused(format!("{name}: {error}")))?;
-    let theirs: Vec<_> = String::from_utf8_lossy(&output.stdout).lines().map(str::to_owned).collect();
+    let theirs: Vec<_> =
+        String::from_utf8_lossy(&output.stdout).lines().map(str::to_owned).collect();
     if theirs.is_empty() {
         let said = String::from_utf8_lossy(&output.stderr);
-        return Err(Refused(format!("{name}: found no trace, expected one from `replay --trace`: {}", said.trim())));
+        return Err(Refused(format!(
+            "{name}: found no trace, expected one from `replay --trace`: {}",
+            said.trim()
+        )));
     }
     let ours = diff::trace((**plan).clone(), how)?;
     Ok(diff::compare(("this build", &ours), (&name, &theirs)))
@@ -216,9 +249,16 @@ fn trace(
         None => None,
     };
     let (from_ns, until_ns) = (arguments.from.unwrap_or(0), arguments.until.unwrap_or(u64::MAX));
-    let tracer = Tracer::new(plan, out, from_ns, until_ns).only(filter(arguments)).with_state(state);
-    // A panic in the system under test ends the trace early. A run that never ends has no trace. Both were judged already.
-    logs::keeping(true, || Ok(program().system.watch(plan, how, tracer)?.map_or(Ok(()), |tracer| tracer.finish().map(drop))))
+    let tracer =
+        Tracer::new(plan, out, from_ns, until_ns).only(filter(arguments)).with_state(state);
+    // A panic in the system under test ends the trace early. A run that never ends has no trace.
+    // Both were judged already.
+    logs::keeping(true, || {
+        Ok(program()
+            .system
+            .watch(plan, how, tracer)?
+            .map_or(Ok(()), |tracer| tracer.finish().map(drop)))
+    })
 }
 
 fn show(replayed: &Replayed, story: &[String]) {
@@ -236,14 +276,20 @@ fn show(replayed: &Replayed, story: &[String]) {
             Some(false) => ", which is NOT the recorded one, though the sources are the same",
             None => "",
         };
-        let (events, operations) = (counted(outcome.events, "event"), counted(outcome.operations, "operation"));
+        let (events, operations) =
+            (counted(outcome.events, "event"), counted(outcome.operations, "operation"));
         eprintln!("trace hash {}{same}; {events}, {operations}", hex(outcome.hash));
-        let ignored: Vec<&str> = outcome.inexpressible.keys().copied().filter(|what| *what != HANDLES).collect();
+        let ignored: Vec<&str> =
+            outcome.inexpressible.keys().copied().filter(|what| *what != HANDLES).collect();
         if outcome.inexpressible.contains_key(HANDLES) {
             eprintln!("this run has {}", super::summary::BARE_NODES);
         }
         if !ignored.is_empty() {
-            eprintln!("{} cannot do: {}", program().lacking(&format!("the arena {}", replayed.judged.arena)), ignored.join(", "));
+            eprintln!(
+                "{} cannot do: {}",
+                program().lacking(&format!("the arena {}", replayed.judged.arena)),
+                ignored.join(", ")
+            );
         }
         if outcome.marks.contains_key(&Mark::OlderReleaseLeftBehind) {
             eprintln!("{}", Mark::OlderReleaseLeftBehind.describe());

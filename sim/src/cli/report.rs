@@ -29,7 +29,8 @@ pub(super) struct Report {
     /// End the page at this virtual time, such as 1.5s. A page has only the last 120,000 events.
     #[arg(long, value_name = "T", value_parser = time)]
     pub until: Option<u64>,
-    /// The runs for each point of the curve of chance; 0 for no curve [default: 32, fewer for a long run, 0 for programs].
+    /// The runs for each point of the curve of chance; 0 for no curve [default: 32, fewer for a
+    /// long run, 0 for programs].
     #[arg(long, value_name = "N")]
     pub branches: Option<u16>,
     /// One line of JSON on standard output.
@@ -41,14 +42,25 @@ pub(super) fn report(arguments: &Report) -> Result<u8, Refused> {
     let Failing { how, judged, .. } = Failing::read(&arguments.record)?;
     let out = arguments.out.clone().unwrap_or_else(|| page_name(&arguments.record));
     if out.extension().is_some_and(|extension| extension == "ron") || out == arguments.record {
-        return Err(Refused(format!("found the page {}, expected a name that no record has", shown::path(&out))));
+        return Err(Refused(format!(
+            "found the page {}, expected a name that no record has",
+            shown::path(&out)
+        )));
     }
     let (system, plan) = (program().system, &judged.plan);
     let chronicle = Chronicle::of(system, plan, how, arguments.until, true);
-    let chronicle = chronicle.ok_or_else(|| Refused("found a run that hangs, expected one that ends".to_owned()))?;
-    let ends_early = arguments.until.is_some_and(|until_ns| until_ns < chronicle.probe.failed_at_ns);
-    let affordable = u16::try_from(POINT_EVENTS / chronicle.probe.course.events.max(1)).unwrap_or(u16::MAX).min(32);
-    let branches = usize::from(arguments.branches.unwrap_or(if system.has_programs() { 0 } else { affordable }));
+    let chronicle = chronicle
+        .ok_or_else(|| Refused("found a run that hangs, expected one that ends".to_owned()))?;
+    let ends_early =
+        arguments.until.is_some_and(|until_ns| until_ns < chronicle.probe.failed_at_ns);
+    let affordable = u16::try_from(POINT_EVENTS / chronicle.probe.course.events.max(1))
+        .unwrap_or(u16::MAX)
+        .min(32);
+    let branches = usize::from(arguments.branches.unwrap_or(if system.has_programs() {
+        0
+    } else {
+        affordable
+    }));
     let mut curve = BTreeMap::new();
     if how.arena == ArenaKind::World && branches > 0 && !ends_early {
         let progress = Progress::new(0, "{spinner} {pos} points of the curve of chance");
@@ -60,15 +72,26 @@ pub(super) fn report(arguments: &Report) -> Result<u8, Refused> {
     }
     write(&out, &page::run::html(plan, &chronicle, &curve, branches, ends_early)?)?;
     let (events, skipped) = (chronicle.entries.len(), chronicle.skipped);
-    let window =
-        if skipped > 0 { format!("; {skipped} earlier ones are left out, and --until moves the window") } else { String::new() };
+    let window = if skipped > 0 {
+        format!("; {skipped} earlier ones are left out, and --until moves the window")
+    } else {
+        String::new()
+    };
     eprintln!("{}: a page of {events} events{window}", shown::path(&out));
     if arguments.json {
-        let chance = Vec::from_iter(curve.iter().map(|(event, failed)| serde_json::json!({ "event": event, "failed": failed })));
+        let chance = Vec::from_iter(
+            curve
+                .iter()
+                .map(|(event, failed)| serde_json::json!({ "event": event, "failed": failed })),
+        );
         let page = out.display().to_string();
-        output::json(
-            &serde_json::json!({ "page": page, "events": events, "skipped": skipped, "branches": branches, "chance": chance }),
-        )?;
+        output::json(&serde_json::json!({
+            "page": page,
+            "events": events,
+            "skipped": skipped,
+            "branches": branches,
+            "chance": chance
+        }))?;
     }
     Ok(0)
 }

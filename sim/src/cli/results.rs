@@ -1,4 +1,5 @@
-//! The results of a campaign by scenario, for its summary, its JSON, its JUnit file and a user's tests alike.
+//! The results of a campaign by scenario, for its summary, its JSON, its JUnit file and a user's
+//! tests alike.
 
 use squall_core::fault_model::{Excuse, Waives};
 
@@ -42,18 +43,27 @@ impl Results<'_> {
         let (runs, mut sentences) = (tally.runs, Vec::new());
 
         let of_engine = tally.missing(scenario).into_iter().map(|mark| mark.name());
-        let missing = Vec::from_iter(of_engine.chain(self.details.missed_marks[at].iter().map(String::as_str)));
+        let missing = Vec::from_iter(
+            of_engine.chain(self.details.missed_marks[at].iter().map(String::as_str)),
+        );
         if runs >= RUNS_FOR_MARKS && !missing.is_empty() {
             let is = if runs >= SEARCHED_RUNS_MAX { "is" } else { "may be" };
-            sentences.push(format!("{name} {is} vacuous: {} never happened in {runs} runs", missing.join(", ")));
+            sentences.push(format!(
+                "{name} {is} vacuous: {} never happened in {runs} runs",
+                missing.join(", ")
+            ));
         }
         if tally.is_rarely_available() {
-            sentences
-                .push(format!("{name} is vacuous: more than a tenth of its runs had no core, {} of {runs}", tally.unavailable));
+            sentences.push(format!(
+                "{name} is vacuous: more than a tenth of its runs had no core, {} of {runs}",
+                tally.unavailable
+            ));
         }
         if tally.verdict == Some(Verdict::Vacuous) {
             let premises = missing_premises(&self.details.accounts, at, runs);
-            sentences.extend(premises.into_iter().map(|premise| format!("{name} is vacuous: {premise}")));
+            sentences.extend(
+                premises.into_iter().map(|premise| format!("{name} is vacuous: {premise}")),
+            );
         }
         sentences
     }
@@ -63,12 +73,22 @@ impl Results<'_> {
     }
 }
 
-/// Says what some runs have judged, and what they have excused. Only JSON has the withheld faults, which most runs have.
+/// Says what some runs have judged, and what they have excused. Only JSON has the withheld faults,
+/// which most runs have.
 pub(crate) fn describe_account(judged: &Counts, excused: &Counts) -> String {
-    let list = |counts: &Counts| Vec::from_iter(counts.iter().map(|(name, count)| format!("{name} {count}"))).join(", ");
-    let judged = if judged.is_empty() { "only that nothing failed".to_owned() } else { list(judged) };
+    let list = |counts: &Counts| {
+        Vec::from_iter(counts.iter().map(|(name, count)| format!("{name} {count}"))).join(", ")
+    };
+    let judged =
+        if judged.is_empty() { "only that nothing failed".to_owned() } else { list(judged) };
     let mut excused = excused.clone();
-    excused.retain(|name, _| Excuse::ALL.iter().all(|it| it.name() != name || it.waives() != Waives::Fault));
-    let excused = if excused.is_empty() { String::new() } else { format!("runs with an excuse: {}\n", list(&excused)) };
+    excused.retain(|name, _| {
+        Excuse::ALL.iter().all(|it| it.name() != name || it.waives() != Waives::Fault)
+    });
+    let excused = if excused.is_empty() {
+        String::new()
+    } else {
+        format!("runs with an excuse: {}\n", list(&excused))
+    };
     format!("judged: {judged}\n{excused}")
 }

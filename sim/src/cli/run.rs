@@ -1,6 +1,7 @@
 //! `squall run`: runs scenarios over seeds.
 //!
-//! This file turns the arguments into scenarios and jobs. Read next: [`super::campaign`], which runs them.
+//! This file turns the arguments into scenarios and jobs. Read next: [`super::campaign`], which
+//! runs them.
 
 use squall_checkers::printable::counted;
 
@@ -27,15 +28,24 @@ pub(super) fn run(arguments: &Run) -> Result<u8, Refused> {
     let mut scenarios = load(&arguments.scenarios)?;
     let runs = arguments.seeds.saturating_mul(scenarios.named.len() as u64);
     if runs > RUNS_MAX {
-        return Err(Refused(format!("found {runs} runs, expected at most {RUNS_MAX}: `squall hunt` has no such limit")));
+        return Err(Refused(format!(
+            "found {runs} runs, expected at most {RUNS_MAX}: `squall hunt` has no such limit"
+        )));
     }
     let seeds = Seeds::new(arguments)?;
     // No result of an earlier command may stay there, whatever ends this one.
-    write_junit(arguments, "squall run", Verdict::Vacuous, "the command has ended before its summary")?;
+    write_junit(
+        arguments,
+        "squall run",
+        Verdict::Vacuous,
+        "the command has ended before its summary",
+    )?;
 
     let mut jobs = seeds.jobs(scenarios.named.len(), arguments.once);
     match smoke_run(&scenarios, seeds.list[0])? {
-        Some(failure) if failure.is_of_set_up => return end_at_set_up(&failure, seeds.base, arguments),
+        Some(failure) if failure.is_of_set_up => {
+            return end_at_set_up(&failure, seeds.base, arguments);
+        }
         Some(SmokeFailure { json, .. }) => {
             // The other runs may miss this bug.
             jobs.push(Job { scenario: scenarios.named.len(), seed: json.seed, twice: false });
@@ -45,12 +55,17 @@ pub(super) fn run(arguments: &Run) -> Result<u8, Refused> {
     }
 
     let campaign = Campaign::new(scenarios, jobs, arguments)?;
-    let (scenarios, each) = (counted(campaign.scenarios.named.len(), "scenario"), counted(seeds.list.len(), "seed"));
+    let (scenarios, each) =
+        (counted(campaign.scenarios.named.len(), "scenario"), counted(seeds.list.len(), "seed"));
     let greeting = seeds.base.map(|base| format!("base seed {base}: {scenarios}, {each} each\n"));
     Ok(campaign.run(seeds.base, greeting.unwrap_or_default(), arguments))
 }
 
-fn end_at_set_up(failure: &SmokeFailure, base_seed: Option<u64>, arguments: &Run) -> Result<u8, Refused> {
+fn end_at_set_up(
+    failure: &SmokeFailure,
+    base_seed: Option<u64>,
+    arguments: &Run,
+) -> Result<u8, Refused> {
     let code = failure.tell();
     if arguments.json {
         output::json(&RunJson {
@@ -65,11 +80,17 @@ fn end_at_set_up(failure: &SmokeFailure, base_seed: Option<u64>, arguments: &Run
 
 /// Writes a single result, if the command has `--junit`.
 fn write_junit(arguments: &Run, name: &str, verdict: Verdict, text: &str) -> Result<(), Refused> {
-    let case = junit::Case { name: name.to_owned(), cpu_ns: 0, verdict: Some(verdict), lines: vec![text.to_owned()] };
+    let case = junit::Case {
+        name: name.to_owned(),
+        cpu_ns: 0,
+        verdict: Some(verdict),
+        lines: vec![text.to_owned()],
+    };
     arguments.junit.as_ref().map_or(Ok(()), |file| write(file, &junit::xml(&[case])))
 }
 
-/// Loads the scenarios that the arguments name. The errors of all files are reported together, before anything runs.
+/// Loads the scenarios that the arguments name. The errors of all files are reported together,
+/// before anything runs.
 pub(super) fn load(arguments: &[String]) -> Result<Scenarios, Refused> {
     let mut sources = Vec::new();
     let mut errors = Vec::new();
@@ -83,13 +104,22 @@ pub(super) fn load(arguments: &[String]) -> Result<Scenarios, Refused> {
         sources = (program().scenarios)()?;
     }
     let mut scenarios = Scenarios::default();
-    errors.extend(sources.into_iter().filter_map(|source| scenarios.add(source).err()).map(|error| error.to_string()));
+    errors.extend(
+        sources
+            .into_iter()
+            .filter_map(|source| scenarios.add(source).err())
+            .map(|error| error.to_string()),
+    );
     if errors.is_empty() { Ok(scenarios) } else { Err(Refused(errors.join("\n"))) }
 }
 
 /// The program's scenario with this name, such as a file in a user's folder `scenarios`.
 fn of_program(name: &str) -> Option<Vec<Source>> {
-    (program().scenarios)().ok()?.into_iter().find(|source| source.name == name).map(|source| vec![source])
+    (program().scenarios)()
+        .ok()?
+        .into_iter()
+        .find(|source| source.name == name)
+        .map(|source| vec![source])
 }
 
 /// As [`scenario::load()`], with the scenarios for programs.
@@ -99,7 +129,9 @@ pub(crate) fn sources(argument: &str) -> Result<Vec<Source>, ScenarioError> {
     of_programs.extend(programs::smoke_named(argument));
     match scenario::load(argument) {
         _ if !of_programs.is_empty() && program().system.has_programs() => Ok(of_programs),
-        Err(_) if !of_programs.is_empty() => Err(ScenarioError::of_file(argument, "a scenario for programs", "also --node")),
+        Err(_) if !of_programs.is_empty() => {
+            Err(ScenarioError::of_file(argument, "a scenario for programs", "also --node"))
+        }
         loaded => loaded,
     }
 }
@@ -113,10 +145,11 @@ pub(super) fn load_one(what: &str) -> Result<Scenarios, Refused> {
     }
 }
 
-/// The argument that names exactly this scenario on a command line. It is the name only if the bundled
-/// scenario has the same text.
+/// The argument that names exactly this scenario on a command line. It is the name only if the
+/// bundled scenario has the same text.
 pub(super) fn argument(source: &Source) -> String {
-    let is_bundled = BUNDLED.iter().any(|(name, text)| (*name, *text) == (&*source.name, &*source.text));
+    let is_bundled =
+        BUNDLED.iter().any(|(name, text)| (*name, *text) == (&*source.name, &*source.text));
     shell::quoted(if is_bundled { &source.name } else { &source.file })
 }
 
@@ -131,7 +164,10 @@ impl Seeds {
             Some(seed) => Self { base: None, list: vec![seed] },
             None => {
                 let base = default_seed()?;
-                Self { base: Some(base), list: (0..arguments.seeds).map(|i| base.wrapping_add(i)).collect() }
+                Self {
+                    base: Some(base),
+                    list: (0..arguments.seeds).map(|i| base.wrapping_add(i)).collect(),
+                }
             }
         })
     }
@@ -154,8 +190,11 @@ pub(super) fn default_seed() -> Result<u64, Refused> {
 
 /// The value of an environment variable, if it is set.
 pub(crate) fn number(variable: &str) -> Result<Option<u64>, String> {
-    let number =
-        |text: String| text.parse().map_err(|_| format!("{variable}: found {text:?}, expected a number from 0 to 2^64 - 1"));
+    let number = |text: String| {
+        text.parse().map_err(|_| {
+            format!("{variable}: found {text:?}, expected a number from 0 to 2^64 - 1")
+        })
+    };
     std::env::var(variable).ok().map(number).transpose()
 }
 
@@ -166,13 +205,18 @@ pub(crate) fn drawn() -> u64 {
     std::hash::RandomState::new().build_hasher().finish() % 1_000_000_000_000
 }
 
-/// The seed of a single run. One that was not given is printed at once, so that it is known however the command ends.
+/// The seed of a single run. One that was not given is printed at once, so that it is known however
+/// the command ends.
 pub(super) fn seed_or_said(given: Option<u64>) -> Result<u64, Refused> {
     given.map_or_else(|| default_seed().inspect(|seed| eprintln!("seed {seed}")), Ok)
 }
 
 /// Wall time since the first call.
-#[expect(clippy::disallowed_types, clippy::disallowed_methods, reason = "what a person waits for, read outside of every run")]
+#[expect(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    reason = "what a person waits for, read outside of every run"
+)]
 pub(super) fn wall() -> u64 {
     use std::sync::OnceLock;
     use std::time::Instant;
@@ -187,7 +231,8 @@ mod tests {
     #[test]
     fn the_first_seed_is_run_twice_unless_each_is_run_once() {
         let seeds = Seeds { base: None, list: vec![7, 8] };
-        let twice = |once| seeds.jobs(2, once).iter().map(|job| (job.seed, job.twice)).collect::<Vec<_>>();
+        let twice =
+            |once| seeds.jobs(2, once).iter().map(|job| (job.seed, job.twice)).collect::<Vec<_>>();
         assert_eq!(twice(false), [(7, true), (7, true), (8, false), (8, false)]);
         assert_eq!(twice(true), [(7, false), (7, false), (8, false), (8, false)]);
     }
@@ -196,7 +241,11 @@ mod tests {
     fn a_scenario_is_called_by_its_name_only_if_it_is_the_bundled_one() {
         let bundled = scenario::load("disks/rot").expect("a bundled scenario").remove(0);
         assert_eq!(argument(&bundled), "disks/rot");
-        let edited = Source { text: format!("{}\n", bundled.text), file: "my storms/rot.ron".to_owned(), ..bundled };
+        let edited = Source {
+            text: format!("{}\n", bundled.text),
+            file: "my storms/rot.ron".to_owned(),
+            ..bundled
+        };
         assert_eq!(argument(&edited), "'my storms/rot.ron'");
     }
 }

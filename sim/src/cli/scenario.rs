@@ -14,7 +14,8 @@ use crate::run::Options;
 use crate::scenario::lint::{self, Finding, Severity};
 use crate::scenario::{self, Invalid, Nanos, Path, ScenarioError, Source, template};
 
-/// The virtual time of the runs in which each fault should take effect once. They cost less than a second of CPU time.
+/// The virtual time of the runs in which each fault should take effect once. They cost less than a
+/// second of CPU time.
 const TRIED_FOR: Nanos = Nanos::ms(1_200_000);
 
 /// The fewest runs with a fault in their plan that say something about it.
@@ -44,20 +45,26 @@ fn list(json: bool) -> Result<u8, Refused> {
 
 /// The first sentence of a file's first comment, cut to the length of a line.
 fn story(text: &str) -> String {
-    let comment: Vec<&str> = text.lines().map_while(|line| line.strip_prefix("//")).map(str::trim).collect();
+    let comment: Vec<&str> =
+        text.lines().map_while(|line| line.strip_prefix("//")).map(str::trim).collect();
     let story = comment.join(" ");
     let sentence = story.split_inclusive(". ").next().unwrap_or_default().trim();
-    if sentence.chars().count() <= 100 { sentence.to_owned() } else { sentence.chars().take(97).chain("...".chars()).collect() }
+    if sentence.chars().count() <= 100 {
+        sentence.to_owned()
+    } else {
+        sentence.chars().take(97).chain("...".chars()).collect()
+    }
 }
 
 fn lint(arguments: &[String]) -> Result<u8, Refused> {
     let mut wrong = false;
     for argument in arguments {
         for source in scenario::load(argument)? {
-            let mut findings = match program().system.split(&source, scenario::load::is_bundled(&source)) {
-                Ok((text, extras)) => lint::lint_with(&source.file, &text, &extras),
-                Err(error) => vec![Finding { severity: Severity::Error, error }],
-            };
+            let mut findings =
+                match program().system.split(&source, scenario::load::is_bundled(&source)) {
+                    Ok((text, extras)) => lint::lint_with(&source.file, &text, &extras),
+                    Err(error) => vec![Finding { severity: Severity::Error, error }],
+                };
             let is_wrong = findings.iter().any(|finding| finding.severity == Severity::Error);
             if !is_wrong {
                 findings.extend(untried(&source)?);
@@ -74,7 +81,8 @@ fn lint(arguments: &[String]) -> Result<u8, Refused> {
     Ok(if wrong { USAGE } else { 0 })
 }
 
-/// Finds faults that never take effect. Only runs can show that. The runs stop when each fault took effect once, or at a limit.
+/// Finds faults that never take effect. Only runs can show that. The runs stop when each fault took
+/// effect once, or at a limit.
 fn untried(source: &Source) -> Result<Vec<Finding>, Refused> {
     let read = Scenarios::of(source)?;
     let named = &read.named;
@@ -88,20 +96,32 @@ fn untried(source: &Source) -> Result<Vec<Finding>, Refused> {
         if sums.all_tried() {
             break; // Most scenarios need a single run.
         }
-        sweep(job).run_in_arenas(&|_| how.arena, &sums, read.tested(), &()).map_err(|(_, error)| error)?;
+        sweep(job)
+            .run_in_arenas(&|_| how.arena, &sums, read.tested(), &())
+            .map_err(|(_, error)| error)?;
     }
     let tally = sums.take(&sweep(&[])).tallies.remove(0);
     let planned = |fault: &usize| tally.attempts[*fault].planned;
-    let seen = tally.untried.iter().filter(|(fault, why)| why.is_vacuous() && planned(fault) >= PLANNED_MIN);
+    let seen = tally
+        .untried
+        .iter()
+        .filter(|(fault, why)| why.is_vacuous() && planned(fault) >= PLANNED_MIN);
     let finding = |(fault, why): (&usize, &Untried)| {
         let path = Path::new().field("faults").item(*fault);
         let found = format!("no effect in any of {} runs", tally.attempts[*fault].planned);
         let expected = match why {
             Untried::Forbidden => "one that the atlas allows: a quorum of disks must stay whole",
-            Untried::Refused => "an admin request that its node accepts, or the mark \"order_refused\" in `sometimes`",
+            Untried::Refused => {
+                "an admin request that its node accepts, or the mark \"order_refused\" in \
+                 `sometimes`"
+            }
             _ => "a trigger that comes, and a target that is there then and has something to hit",
         };
-        let error = ScenarioError::locate(&source.file, &source.text, &Invalid { path, found, expected: expected.to_owned() });
+        let error = ScenarioError::locate(
+            &source.file,
+            &source.text,
+            &Invalid { path, found, expected: expected.to_owned() },
+        );
         Finding { severity: Severity::Warning, error }
     };
     Ok(seen.map(finding).collect())
@@ -125,8 +145,11 @@ fn new(name: &str, record: Option<&std::path::Path>) -> Result<u8, Refused> {
         }
         None => (template::new_template(&stem), String::new()),
     };
-    let mut out =
-        OpenOptions::new().write(true).create_new(true).open(&file).map_err(|error| Refused(format!("{file}: {error}")))?;
+    let mut out = OpenOptions::new()
+        .write(true)
+        .create_new(true)
+        .open(&file)
+        .map_err(|error| Refused(format!("{file}: {error}")))?;
     out.write_all(text.as_bytes()).map_err(|error| Refused(format!("{file}: {error}")))?;
     println!("{file}: edit it, then: {} run {}{seed}", shell::command(), shell::quoted(&file));
     Ok(0)

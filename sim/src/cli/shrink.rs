@@ -1,4 +1,5 @@
-//! `squall shrink`, and the same for new records of other commands: budgets, progress, and the new text of the record.
+//! `squall shrink`, and the same for new records of other commands: budgets, progress, and the new
+//! text of the record.
 //!
 //! Not here: the search ([`crate::shrink`]).
 
@@ -42,7 +43,8 @@ pub(super) struct Shrink {
     /// Stop after this time, such as 30s. The result then depends on the machine.
     #[arg(long, value_name = "T", value_parser = time)]
     time_limit: Option<u64>,
-    /// The number of runs at a time [default: the number of cores]. The result does not depend on it.
+    /// The number of runs at a time [default: the number of cores]. The result does not depend on
+    /// it.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1024))]
     jobs: Option<u16>,
     /// One line of JSON on standard output.
@@ -83,7 +85,12 @@ pub(super) fn shrink(arguments: &Shrink) -> Result<u8, Refused> {
     let (path, out) = (&arguments.record, arguments.out.as_ref().unwrap_or(&arguments.record));
     let failing = Failing::read(path)?;
     if let Some(obstacle) = failing.obstacle {
-        return Err(ScenarioError::of_file(shown::path(path), obstacle, "a failure that can be shrunk").into());
+        return Err(ScenarioError::of_file(
+            shown::path(path),
+            obstacle,
+            "a failure that can be shrunk",
+        )
+        .into());
     }
     // This write also shows early that the result can be written.
     let copy = arguments.out.clone().unwrap_or_else(|| path.with_added_extension("orig"));
@@ -96,17 +103,26 @@ pub(super) fn shrink(arguments: &Shrink) -> Result<u8, Refused> {
         until_ns,
         jobs: arguments.jobs.map_or_else(cores, usize::from),
     };
-    let Shrunk { judged, before, after, is_interrupted, is_complete, .. } = failing.shrink(budget, out)?;
+    let Shrunk { judged, before, after, is_interrupted, is_complete, .. } =
+        failing.shrink(budget, out)?;
     let replay = failures::replay_command(out);
-    eprint!("{}\nbefore: {before}\nafter:  {after}\n", failures::describe(&judged, None, Some(failing.how), &replay));
+    eprint!(
+        "{}\nbefore: {before}\nafter:  {after}\n",
+        failures::describe(&judged, None, Some(failing.how), &replay)
+    );
     if !is_complete {
         let why = if is_interrupted { "interrupted" } else { "the budget is spent" };
-        eprintln!("{why}: {} has the best so far, and can be shrunk again: {}", shown::path(out), shrink_command(out));
+        eprintln!(
+            "{why}: {} has the best so far, and can be shrunk again: {}",
+            shown::path(out),
+            shrink_command(out)
+        );
     }
     if arguments.json {
         let (file, cpu_ns) = (out.display().to_string(), process_cpu_ns());
         output::json(&serde_json::json!({
-            "seed_file": file, "replay": replay, "before": before, "after": after, "complete": is_complete, "cpu_ns": cpu_ns,
+            "seed_file": file, "replay": replay, "before": before, "after": after,
+            "complete": is_complete, "cpu_ns": cpu_ns,
         }))?;
     }
     Ok(if is_interrupted { INTERRUPTED } else { 0 })
@@ -122,24 +138,37 @@ impl Failing {
         let (file, text) = (shown::path(path), read_file(path)?);
         let record = program().parse_record(&file, &text)?;
         let how = How { twice: false, ..how_of(&record) };
-        let Ran { judged, cause, .. } = program().system.judge(Arc::new(record.plan.clone()), how, &|_| ())?;
+        let Ran { judged, cause, .. } =
+            program().system.judge(Arc::new(record.plan.clone()), how, &|_| ())?;
         let obstacle = cause.as_ref().and_then(obstacle);
         let found = match &record.bug {
             _ if failures::hangs(&judged) => "a run that hangs",
-            _ if judged.failure.is_some() => return Ok(Self { record, how, judged, cause, obstacle, text }),
-            Some(_) if !cfg!(feature = "mutants") => "the record of a mutant, which passes without the feature `mutants`",
+            _ if judged.failure.is_some() => {
+                return Ok(Self { record, how, judged, cause, obstacle, text });
+            }
+            Some(_) if !cfg!(feature = "mutants") => {
+                "the record of a mutant, which passes without the feature `mutants`"
+            }
             _ if record.is_edited() => "an edited plan that passes",
             _ => "a run that passes in this build",
         };
         Err(ScenarioError::of_file(file, found, "a run that ends in a failure").into())
     }
 
-    /// Shrinks the plan as far as the budget and Ctrl-C allow, and writes the record with its story.
+    /// Shrinks the plan as far as the budget and Ctrl-C allow, and writes the record with its
+    /// story.
     pub fn shrink(&self, budget: Budget, out: &Path) -> Result<Shrunk, Refused> {
         let (system, how, plan) = (program().system, self.how, Arc::clone(&self.judged.plan));
-        let elusive =
-            || Refused(format!("{}: found a failure that does not come again, expected a deterministic run", shown::path(out)));
-        let probe = system.probe(&plan, how, Steering::default()).filter(|probe| probe.failure.is_some()).ok_or_else(elusive)?;
+        let elusive = || {
+            Refused(format!(
+                "{}: found a failure that does not come again, expected a deterministic run",
+                shown::path(out)
+            ))
+        };
+        let probe = system
+            .probe(&plan, how, Steering::default())
+            .filter(|probe| probe.failure.is_some())
+            .ok_or_else(elusive)?;
         let can_shrink = self.obstacle.is_none();
         let (first, events) = (FailingRun { plan, probe }, budget.events * u64::from(can_shrink));
         let control = self.record.bug.as_ref().map(|_| How { arena: how.arena, ..How::default() });
@@ -147,12 +176,25 @@ impl Failing {
         let shared = Arc::new((Mutex::new(first.clone()), AtomicBool::new(false)));
         let (theirs, bar) = (Arc::clone(&shared), progress.bar.clone());
         let work = move || {
-            let found = &|found: &FailingRun| theirs.0.lock().unwrap_or_else(PoisonError::into_inner).clone_from(found);
+            let found = &|found: &FailingRun| {
+                theirs.0.lock().unwrap_or_else(PoisonError::into_inner).clone_from(found)
+            };
             let spent = &|events| {
                 bar.inc(events);
                 !theirs.1.load(Ordering::Relaxed)
             };
-            Search { system, how, control, jobs: budget.jobs, budget: events, runs: 0, best: first, found, spent }.shrink()
+            Search {
+                system,
+                how,
+                control,
+                jobs: budget.jobs,
+                budget: events,
+                runs: 0,
+                best: first,
+                found,
+                spent,
+            }
+            .shrink()
         };
         let best = || shared.0.lock().unwrap_or_else(PoisonError::into_inner).clone();
         let is_over = || {
@@ -168,15 +210,31 @@ impl Failing {
         let best = best();
         let judged = program().system.judge(Arc::clone(&best.plan), how, &|_| ())?.judged;
         let record = Record::of(&judged, self.record.bug.as_deref()).ok_or_else(elusive)?;
-        let record = Record { status: self.record.status.clone(), tape: Vec::new(), tape_dropped: 0, ..record };
+        let record = Record {
+            status: self.record.status.clone(),
+            tape: Vec::new(),
+            tape_dropped: 0,
+            ..record
+        };
         let mut comments = self.comments();
         if best.size() != before && !comments.iter().any(|line| line.starts_with(ORIGIN)) {
-            comments.push(format!("{ORIGIN}{} seed {}: {before}.", self.record.plan.scenario, self.record.plan.seed));
+            comments.push(format!(
+                "{ORIGIN}{} seed {}: {before}.",
+                self.record.plan.scenario, self.record.plan.seed
+            ));
         }
         comments.extend(failures::story(&judged, how).iter().map(|line| format!("  {line}")));
         write(out, &record.to_ron_of(program().name.as_deref(), &comments))?;
-        let (is_interrupted, is_complete) = (ended == Ended::Interrupted, ended == Ended::Done(true) || !can_shrink);
-        Ok(Shrunk { judged, before, after: best.size(), is_interrupted, is_complete, events: spent })
+        let (is_interrupted, is_complete) =
+            (ended == Ended::Interrupted, ended == Ended::Done(true) || !can_shrink);
+        Ok(Shrunk {
+            judged,
+            before,
+            after: best.size(),
+            is_interrupted,
+            is_complete,
+            events: spent,
+        })
     }
 
     /// Returns whether no person and no command has touched the record since a run wrote it.
@@ -188,9 +246,16 @@ impl Failing {
     /// The comments in the file, without its title and its story.
     fn comments(&self) -> Vec<String> {
         let title = format!(" {}: ", self.record.property);
-        let is_story = |line: &str| line.strip_prefix("   ").is_some_and(|rest| rest.starts_with(|c: char| c.is_ascii_digit()));
-        let lines = without_bom(&self.text).lines().filter_map(|line| line.trim_start().strip_prefix("//"));
-        lines.filter(|line| !line.starts_with(&title) && !is_story(line)).map(|line| line.trim().to_owned()).collect()
+        let is_story = |line: &str| {
+            line.strip_prefix("   ")
+                .is_some_and(|rest| rest.starts_with(|c: char| c.is_ascii_digit()))
+        };
+        let lines =
+            without_bom(&self.text).lines().filter_map(|line| line.trim_start().strip_prefix("//"));
+        lines
+            .filter(|line| !line.starts_with(&title) && !is_story(line))
+            .map(|line| line.trim().to_owned())
+            .collect()
     }
 }
 
@@ -198,7 +263,10 @@ impl Failing {
 pub(super) fn write(path: &Path, text: &str) -> Result<(), Refused> {
     // A device, such as standard output, must not be replaced.
     let is_special = path.exists() && !path.is_file() || path.is_symlink();
-    let written =
-        if is_special { std::fs::write(path, text) } else { write_whole(path, &path.with_added_extension("partial"), text) };
+    let written = if is_special {
+        std::fs::write(path, text)
+    } else {
+        write_whole(path, &path.with_added_extension("partial"), text)
+    };
     written.map_err(|error| Refused(format!("{}: {error}", shown::path(path))))
 }

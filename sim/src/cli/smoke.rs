@@ -1,6 +1,7 @@
 //! The smoke run: a campaign of programs begins with one short run without faults.
 //!
-//! A set-up that cannot work would fail each run in the same way, slowly, and shrinking would find nothing to remove.
+//! A set-up that cannot work would fail each run in the same way, slowly, and shrinking would find
+//! nothing to remove.
 
 use std::sync::Arc;
 
@@ -18,7 +19,8 @@ use crate::scenario::Expect;
 pub(crate) struct SmokeFailure {
     pub(super) json: FailureJson,
     pub text: String,
-    /// True if some program has never worked. Otherwise it is an ordinary bug, which the campaign can record and shrink.
+    /// True if some program has never worked. Otherwise it is an ordinary bug, which the campaign
+    /// can record and shrink.
     pub is_of_set_up: bool,
 }
 
@@ -38,14 +40,22 @@ pub(crate) fn smoke_run(scenarios: &Scenarios, seed: u64) -> Result<Option<Smoke
 
     let check = cause.and_then(|cause| cause.check);
     let has_idle_client = check.as_deref() == Some(programs::IDLE_CLIENT);
-    let has_not_begun = matches!(failure.verdict, Verdict::Panic | Verdict::Liveness) && !programs::has_worked(&account);
-    let (is_of_set_up, verdict) =
-        (has_idle_client || has_not_begun, if has_idle_client { Verdict::Vacuous } else { failure.verdict });
+    let has_not_begun = matches!(failure.verdict, Verdict::Panic | Verdict::Liveness)
+        && !programs::has_worked(&account);
+    let (is_of_set_up, verdict) = (
+        has_idle_client || has_not_begun,
+        if has_idle_client { Verdict::Vacuous } else { failure.verdict },
+    );
 
-    let (name, replay) = (judged.plan.scenario.clone(), smoke.replay(&Job { scenario: 0, seed, twice: false }, judged.arena));
+    let (name, replay) = (
+        judged.plan.scenario.clone(),
+        smoke.replay(&Job { scenario: 0, seed, twice: false }, judged.arena),
+    );
     let head = if is_of_set_up { "the set-up does not work" } else { &failure.headlined().0 };
     let (message, lines) = (brief::times(&failure.message), failures::evidence(&judged, &[]));
-    let text = format!("{name} seed {seed}: {head}, even without faults\n  {message}\n{lines}  again: {replay}\n");
+    let text = format!(
+        "{name} seed {seed}: {head}, even without faults\n  {message}\n{lines}  again: {replay}\n"
+    );
     let json = FailureJson {
         name,
         seed,

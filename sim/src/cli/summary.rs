@@ -19,7 +19,8 @@ use crate::plan::text::line;
 use crate::run::finish::HANDLES;
 use crate::scenario::Mark;
 
-pub(super) const BARE_NODES: &str = "bare nodes instead of handles: `tend` does not run there, and the term is always 1";
+pub(super) const BARE_NODES: &str =
+    "bare nodes instead of handles: `tend` does not run there, and the term is always 1";
 
 /// The most faults of a scenario that are listed for one reason. The others are only counted.
 const FAULTS_MAX: usize = 5;
@@ -37,7 +38,8 @@ pub(super) fn whole(results: &Results<'_>, is_verbose: bool) -> String {
     }
 
     let ran = Vec::from_iter(report.tallies.iter().filter(|tally| tally.runs > 0));
-    let passed = ran.iter().filter(|tally| tally.verdict.is_none_or(|verdict| verdict.code() == 0)).count();
+    let passed =
+        ran.iter().filter(|tally| tally.verdict.is_none_or(|verdict| verdict.code() == 0)).count();
     let sentence = format!(
         "{passed} of {} passed. --verbose shows each one, with its coverage marks and notes.\n",
         counted(ran.len(), "scenario")
@@ -53,7 +55,13 @@ pub(super) fn whole(results: &Results<'_>, is_verbose: bool) -> String {
 /// All that a pass of each scenario leaves open.
 pub(crate) fn warnings(results: &Results<'_>) -> String {
     let Results { scenarios, report, .. } = results;
-    [bare_nodes(report), limits(results), unavailable(scenarios, report), untried(scenarios, report)].concat()
+    [
+        bare_nodes(report),
+        limits(results),
+        unavailable(scenarios, report),
+        untried(scenarios, report),
+    ]
+    .concat()
 }
 
 /// The demands that some scenario makes in vain.
@@ -79,7 +87,8 @@ fn left_out(report: &Report) -> String {
     }
     // A protocol has none of the engine's settings, so their long list would say little.
     counts.retain(|what, _| !crate::plan::Engine::names().contains(what));
-    let all = Vec::from_iter(counts.iter().map(|(what, count)| format!("{what} {count}"))).join(", ");
+    let all =
+        Vec::from_iter(counts.iter().map(|(what, count)| format!("{what} {count}"))).join(", ");
     if all.is_empty() { all } else { format!("{} cannot do: {all}\n", program().lacking("")) }
 }
 
@@ -118,12 +127,19 @@ fn by_scenario(scenarios: &[Named], report: &Report) -> Vec<Row> {
 /// A row for each folder, with the number of its scenarios.
 fn by_folder(scenarios: &[Named], report: &Report) -> Vec<Row> {
     let mut folders = BTreeMap::<&str, (usize, Row)>::new();
-    for (named, tally) in scenarios.iter().zip(&report.tallies).filter(|(_, tally)| tally.runs > 0) {
+    for (named, tally) in scenarios.iter().zip(&report.tallies).filter(|(_, tally)| tally.runs > 0)
+    {
         let (count, row) = folders.entry(folder_of(&named.name)).or_default();
         *count += 1;
         row.add(named, tally);
     }
-    folders.into_iter().map(|(folder, (count, row))| Row { name: format!("{}/ ({count})", shown::name(folder)), ..row }).collect()
+    folders
+        .into_iter()
+        .map(|(folder, (count, row))| Row {
+            name: format!("{}/ ({count})", shown::name(folder)),
+            ..row
+        })
+        .collect()
 }
 
 /// The folder in whose row a scenario is counted.
@@ -133,12 +149,27 @@ pub(super) fn folder_of(scenario: &str) -> &str {
 
 /// A table of these rows, and a row for their sums.
 fn table(given: Vec<Row>, report: &Report) -> String {
-    let head = ["scenario", "runs", "virtual", "messages", "operations", "leaders", "faults", "marks", "verdict"];
+    let head = [
+        "scenario",
+        "runs",
+        "virtual",
+        "messages",
+        "operations",
+        "leaders",
+        "faults",
+        "marks",
+        "verdict",
+    ];
     let mut rows = vec![head.map(str::to_owned)];
     let mut counts = vec![String::new()];
     let mut all = Tally::default();
     for Row { name, sums, marks_reached, marks_listed, counts: below } in given {
-        rows.push(row(&name, &sums, format!("{marks_reached}/{marks_listed}"), sums.verdict.unwrap_or(Verdict::Pass)));
+        rows.push(row(
+            &name,
+            &sums,
+            format!("{marks_reached}/{marks_listed}"),
+            sums.verdict.unwrap_or(Verdict::Pass),
+        ));
         counts.push(below);
         add(&mut all, &sums);
     }
@@ -156,7 +187,11 @@ fn table(given: Vec<Row>, report: &Report) -> String {
         for (i, (width, cell)) in widths.iter().zip(row).enumerate() {
             let left = i == 0 || i == 8;
             // Writing into a string cannot fail.
-            let _ = if left { write!(line, "{cell:<width$}  ") } else { write!(line, "{cell:>width$}  ") };
+            let _ = if left {
+                write!(line, "{cell:<width$}  ")
+            } else {
+                write!(line, "{cell:>width$}  ")
+            };
         }
         out.push_str(line.trim_end());
         out.push('\n');
@@ -207,13 +242,18 @@ fn arena(report: &Report) -> String {
     out.push('\n');
     if report.arena != ArenaKind::World {
         let Traffic { connections, frames, bytes, reconnects } = traffic(report);
-        out += &format!("{}: {connections} connections, {reconnects} reconnects, {frames} frames, {bytes} bytes\n", report.arena);
+        out += &format!(
+            "{}: {connections} connections, {reconnects} reconnects, {frames} frames, {bytes} \
+             bytes\n",
+            report.arena
+        );
     }
     out
 }
 
 fn bare_nodes(report: &Report) -> String {
-    let bare: u64 = report.tallies.iter().filter_map(|tally| tally.inexpressible.get(HANDLES)).sum();
+    let bare: u64 =
+        report.tallies.iter().filter_map(|tally| tally.inexpressible.get(HANDLES)).sum();
     let runs = counted(report.tallies.iter().map(|tally| tally.runs).sum::<u64>(), "run");
     if bare > 0 { format!("{bare} of {runs} had {BARE_NODES}\n") } else { String::new() }
 }
@@ -228,12 +268,21 @@ fn limits(results: &Results<'_>) -> String {
             out += &format!(
                 "{} asked for what {} cannot do: {}\n",
                 shown::name(&named.name),
-                program().lacking(if named.scenario.has_handles() { "handles" } else { report.arena.name() }),
+                program().lacking(if named.scenario.has_handles() {
+                    "handles"
+                } else {
+                    report.arena.name()
+                }),
                 what.join(", ")
             );
         }
-        if let Some(runs) = tally.marks.get(&Mark::OlderReleaseLeftBehind).filter(|runs| **runs > 0) {
-            out += &format!("{}: {} (runs: {runs})\n", shown::name(&named.name), Mark::OlderReleaseLeftBehind.describe());
+        if let Some(runs) = tally.marks.get(&Mark::OlderReleaseLeftBehind).filter(|runs| **runs > 0)
+        {
+            out += &format!(
+                "{}: {} (runs: {runs})\n",
+                shown::name(&named.name),
+                Mark::OlderReleaseLeftBehind.describe()
+            );
         }
         let not_judged = results.not_judged(at);
         if !not_judged.is_empty() {
@@ -260,8 +309,11 @@ fn unavailable(scenarios: &[Named], report: &Report) -> String {
 /// Faults that took effect in no run, so that a pass says nothing about them.
 fn untried(scenarios: &[Named], report: &Report) -> String {
     let mut out = String::new();
-    for (named, tally) in scenarios.iter().zip(&report.tallies).filter(|(_, tally)| tally.runs > 0) {
-        let of = |wanted: Untried| tally.untried.iter().filter(move |(_, why)| **why == wanted).map(|(place, _)| *place);
+    for (named, tally) in scenarios.iter().zip(&report.tallies).filter(|(_, tally)| tally.runs > 0)
+    {
+        let of = |wanted: Untried| {
+            tally.untried.iter().filter(move |(_, why)| **why == wanted).map(|(place, _)| *place)
+        };
         for (why, said) in [
             (Untried::Never, "never took effect: no trigger, or nothing to hit"),
             (Untried::Forbidden, "never took effect: the atlas forbade it"),
@@ -273,7 +325,11 @@ fn untried(scenarios: &[Named], report: &Report) -> String {
             if count == 0 {
                 continue;
             }
-            let (name, faults, runs) = (shown::name(&named.name), counted(named.scenario.faults.len(), "fault"), tally.runs);
+            let (name, faults, runs) = (
+                shown::name(&named.name),
+                counted(named.scenario.faults.len(), "fault"),
+                tally.runs,
+            );
             let _ = writeln!(out, "{name}: {count} of {faults} {said} (runs: {runs})");
             let shown = if why.is_vacuous() { FAULTS_MAX } else { 0 };
             for fault in of(why).take(shown).filter_map(|place| named.scenario.faults.get(place)) {
@@ -301,7 +357,12 @@ pub(super) fn answers(answers: &Answers) -> String {
 /// The speed of a campaign.
 pub(super) fn speed(virtual_ns: u64, cpu_ns: u64, wall_ns: u64) -> String {
     let ratio = virtual_ns.checked_div(cpu_ns).unwrap_or(0);
-    format!("{} virtual in {} CPU ({ratio} : 1), {} wall", rounded(virtual_ns), rounded(cpu_ns), rounded(wall_ns))
+    format!(
+        "{} virtual in {} CPU ({ratio} : 1), {} wall",
+        rounded(virtual_ns),
+        rounded(cpu_ns),
+        rounded(wall_ns)
+    )
 }
 
 /// Seconds with three digits, or all digits in front of the point.
@@ -325,9 +386,19 @@ mod tests {
         let text = r#"Scenario(nodes: 3, safety: "1s", clients: [Kv()])"#;
         let scenario = Scenario::parse("brief.ron", text).expect("a valid scenario");
         let traffic = Traffic { connections: 6, frames: 70, bytes: 800, reconnects: 2 };
-        let tally = Tally { runs: 1, traffic, inexpressible: inexpressible.iter().copied().collect(), ..Tally::default() };
+        let tally = Tally {
+            runs: 1,
+            traffic,
+            inexpressible: inexpressible.iter().copied().collect(),
+            ..Tally::default()
+        };
         let report = Report { arena, tallies: vec![tally.clone(), tally], ..Report::default() };
-        (["one", "two"].map(|name| Named { name: name.to_owned(), scenario: scenario.clone() }).into(), report)
+        (
+            ["one", "two"]
+                .map(|name| Named { name: name.to_owned(), scenario: scenario.clone() })
+                .into(),
+            report,
+        )
     }
 
     fn results<'a>(scenarios: &'a [Named], report: &Report) -> Results<'a> {
@@ -341,28 +412,48 @@ mod tests {
     fn many_scenarios_are_summed_up_by_folder() {
         let (scenarios, found) = report(ArenaKind::World, &[("loss", 3)]);
         let name = |n: usize| format!("{}{n}", ["", "disks/", "reads/"][n % 3]);
-        let scenarios = Vec::from_iter((0..30).map(|n| Named { name: name(n), ..scenarios[0].clone() }));
+        let scenarios =
+            Vec::from_iter((0..30).map(|n| Named { name: name(n), ..scenarios[0].clone() }));
         let mut found = Report { tallies: vec![found.tallies[0].clone(); 30], ..found };
         found.tallies[1].verdict = Some(Verdict::Vacuous);
         let short = whole(&results(&scenarios, &found), false);
         let lines = Vec::from_iter(short.lines());
         assert_eq!(lines.len(), 8, "{short}");
-        assert!(lines[2].starts_with("disks/ (10)") && lines[2].ends_with("vacuous") && lines[3].ends_with("pass"), "{short}");
+        assert!(
+            lines[2].starts_with("disks/ (10)")
+                && lines[2].ends_with("vacuous")
+                && lines[3].ends_with("pass"),
+            "{short}"
+        );
         assert!(lines[7].starts_with("29 of 30 scenarios passed"), "{short}");
-        assert!(whole(&results(&scenarios, &found), true).contains("\nreads/29 asked for what world cannot do"));
-        assert_eq!([5, 1_234, 12_345, 1_234_567].map(|ms| rounded(ms * 1_000_000)), ["0.005s", "1.23s", "12.3s", "1234s"]);
+        assert!(
+            whole(&results(&scenarios, &found), true)
+                .contains("\nreads/29 asked for what world cannot do")
+        );
+        assert_eq!(
+            [5, 1_234, 12_345, 1_234_567].map(|ms| rounded(ms * 1_000_000)),
+            ["0.005s", "1.23s", "12.3s", "1234s"]
+        );
     }
 
     #[test]
     fn another_arena_than_the_world_says_what_went_over_its_wires_and_what_it_cannot_do() {
         let (scenarios, found) = report(ArenaKind::Madsim, &[("loss", 3), ("link", 1)]);
         let said = whole(&results(&scenarios, &found), false);
-        assert!(said.contains("madsim: 12 connections, 4 reconnects, 140 frames, 1600 bytes\n"), "{said}");
+        assert!(
+            said.contains("madsim: 12 connections, 4 reconnects, 140 frames, 1600 bytes\n"),
+            "{said}"
+        );
         assert!(said.contains("two asked for what madsim cannot do: link 1, loss 3\n"), "{said}");
         assert!(said.contains("one not judged: link\n"), "{said}");
-        let json = serde_json::to_value(RunJson::new(&results(&scenarios, &found), Vec::new(), false)).expect("JSON");
+        let json =
+            serde_json::to_value(RunJson::new(&results(&scenarios, &found), Vec::new(), false))
+                .expect("JSON");
         assert_eq!((&json["reconnects"], &json["results"][1]["bytes"]), (&4.into(), &800.into()));
-        assert_eq!((&json["results"][0]["arena"], &json["results"][0]["inexpressible"]["loss"]), (&"madsim".into(), &3.into()));
+        assert_eq!(
+            (&json["results"][0]["arena"], &json["results"][0]["inexpressible"]["loss"]),
+            (&"madsim".into(), &3.into())
+        );
         assert_eq!(json["results"][0]["not_judged"], serde_json::json!(["link"]));
         let (_, found) = report(ArenaKind::World, &[]);
         assert_eq!(arena(&found), "12 checkers ran; the transport checker needs --arena madsim\n");

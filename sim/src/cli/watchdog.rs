@@ -1,8 +1,8 @@
-//! A separate process that outlives a campaign. If the campaign ends without a message, the witness names the
-//! seeds that were running.
+//! A separate process that outlives a campaign. If the campaign ends without a message, the witness
+//! names the seeds that were running.
 //!
-//! A crash, a lack of memory or a kill signal can end a campaign in this way. The witness reads one line for each run
-//! that begins or ends, and one at the end of the campaign.
+//! A crash, a lack of memory or a kill signal can end a campaign in this way. The witness reads one
+//! line for each run that begins or ends, and one at the end of the campaign.
 
 use std::io::{self, BufRead as _, Write as _};
 use std::os::unix::process::CommandExt as _;
@@ -45,7 +45,12 @@ impl Watchdog {
     }
 
     fn tell(&self, line: &str) {
-        if let Some(pipe) = CHILD.lock().unwrap_or_else(PoisonError::into_inner).as_mut().and_then(|child| child.stdin.as_mut()) {
+        if let Some(pipe) = CHILD
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .as_mut()
+            .and_then(|child| child.stdin.as_mut())
+        {
             let _ = pipe.write_all(line.as_bytes());
         }
     }
@@ -60,7 +65,8 @@ impl Watchdog {
     }
 }
 
-/// Runs the witness. If its input ends without the campaign's last line, it names the runs that had not ended.
+/// Runs the witness. If its input ends without the campaign's last line, it names the runs that had
+/// not ended.
 pub(super) fn watchdog() -> u8 {
     let mut running: Vec<String> = Vec::new();
     for line in io::stdin().lock().lines().map_while(Result::ok) {

@@ -1,4 +1,5 @@
-//! Puts unchanged executables under the storm, in one test target. Not here: all the rest ([`crate::programs`]).
+//! Puts unchanged executables under the storm, in one test target. Not here: all the rest
+//! ([`crate::programs`]).
 
 use std::process::ExitCode;
 
@@ -10,8 +11,8 @@ use super::Target;
 use crate::cli::program::PREFIX;
 use crate::programs::{self, OTHER_PLATFORM, Options};
 
-/// A test target for unchanged executables: each scenario and each recorded failure is a test, and `squall`'s commands run with
-/// them. It needs Linux on x86-64. The guide is `docs/programs.md`.
+/// A test target for unchanged executables: each scenario and each recorded failure is a test, and
+/// `squall`'s commands run with them. It needs Linux on x86-64. The guide is `docs/programs.md`.
 ///
 /// ```no_run
 /// # macro_rules! env { ($name:literal) => { "" } }
@@ -47,7 +48,10 @@ impl Programs {
     }
 
     fn command(self, option: &str, executable: &str, arguments: &str) -> Self {
-        self.options(&Options::text(&[option.to_owned(), format!("{} {arguments}", quoted(executable))]))
+        self.options(&Options::text(&[
+            option.to_owned(),
+            format!("{} {arguments}", quoted(executable)),
+        ]))
     }
 
     /// Adds options for programs as on a command line, such as `--model kv --file certificates`.
@@ -62,13 +66,20 @@ impl Programs {
         self
     }
 
-    /// Runs the tests, or the command after the argument `squall`. It must be the `main` of a target with `harness = false`.
+    /// Runs the tests, or the command after the argument `squall`. It must be the `main` of a
+    /// target with `harness = false`.
     #[must_use]
     #[track_caller]
     pub fn main(self) -> ExitCode {
         if !cfg!(programs) && std::env::args_os().nth(1).is_none_or(|first| first != PREFIX) {
-            let skipped = Trial::test(format!("{} needs Linux on x86-64", self.name), || Err(OTHER_PLATFORM.into()));
-            return libtest_mimic::run(&Arguments::from_args(), vec![skipped.with_ignored_flag(true)]).exit_code();
+            let skipped = Trial::test(format!("{} needs Linux on x86-64", self.name), || {
+                Err(OTHER_PLATFORM.into())
+            });
+            return libtest_mimic::run(
+                &Arguments::from_args(),
+                vec![skipped.with_ignored_flag(true)],
+            )
+            .exit_code();
         }
         self.target().main()
     }
@@ -76,18 +87,24 @@ impl Programs {
     /// Runs all scenarios and records as one ordinary `#[test]`, as [`crate::Storm::test`] does.
     ///
     /// # Panics
-    /// If a scenario or a record fails, or on another platform. A running test cannot skip itself, so give it
-    /// `#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore)]`.
+    /// If a scenario or a record fails, or on another platform. A running test cannot skip itself,
+    /// so give it `#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore)]`.
     #[track_caller]
     pub fn test(self) {
         self.target().test();
     }
 
     fn target(self) -> Target {
-        let words =
-            shlex::split(&self.options).ok_or_else(|| format!("found an open quote in `{}`, expected its end", self.options));
-        let options = words.and_then(|words| Options::try_parse_from(words).map_err(|error| error.to_string()));
+        let words = shlex::split(&self.options)
+            .ok_or_else(|| format!("found an open quote in `{}`, expected its end", self.options));
+        let options = words
+            .and_then(|words| Options::try_parse_from(words).map_err(|error| error.to_string()));
         let bundled = self.bundled.unwrap_or_else(|| vec![programs::FOLDER.to_owned()]);
-        Target { name: self.name, system: Box::new(|_| programs::system(options?)), bundled: Some(bundled), seeds: None }
+        Target {
+            name: self.name,
+            system: Box::new(|_| programs::system(options?)),
+            bundled: Some(bundled),
+            seeds: None,
+        }
     }
 }

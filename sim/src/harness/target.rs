@@ -1,7 +1,9 @@
-//! Starts the tests of a system, or one of `squall`'s commands: from a `main`, or from an ordinary `#[test]`.
+//! Starts the tests of a system, or one of `squall`'s commands: from a `main`, or from an ordinary
+//! `#[test]`.
 //!
-//! A process tests one system, because the words of scenarios and the handling of panics are global. So a `#[test]` starts its own
-//! program again, with arguments that choose only this test. The test runner takes the words of a command for further filters.
+//! A process tests one system, because the words of scenarios and the handling of panics are
+//! global. So a `#[test]` starts its own program again, with arguments that choose only this test.
+//! The test runner takes the words of a command for further filters.
 
 #![expect(clippy::disallowed_methods, reason = "the test runner names a test by its thread")]
 
@@ -27,7 +29,8 @@ const SCENARIOS: &str = "scenarios";
 /// The bundled scenarios of a test target that names none, and has no files of its own.
 const DEFAULT_SCENARIOS: [&str; 3] = ["leader-crash", "lossy-network", "snapshots/any"];
 
-/// The options with which the test runner runs one test, and prints little. The name of that test follows.
+/// The options with which the test runner runs one test, and prints little. The name of that test
+/// follows.
 const ONE_TEST: [&str; 5] = ["--exact", "--include-ignored", "--nocapture", "-q", "--"];
 
 /// The line by which the second process shows that it has reached its storm.
@@ -51,16 +54,22 @@ impl Target {
     /// Runs the tests, or the command after the argument `squall`.
     #[track_caller]
     pub fn main(self) -> ExitCode {
-        // The arguments would be those of the outer runner. As a filter they match no scenario, and nothing would run.
+        // The arguments would be those of the outer runner. As a filter they match no scenario, and
+        // nothing would run.
         assert!(
             !is_inside_of_test(),
-            "found `main()` of {} inside of a #[test], expected it in a target with `harness = false`; call `.test()` here",
+            "found `main()` of {} inside of a #[test], expected it in a target with `harness = \
+             false`; call `.test()` here",
             self.name
         );
-        let (prefix, arguments) = (vec![PREFIX.to_owned()], Vec::from_iter(std::env::args_os().skip(1)));
+        let (prefix, arguments) =
+            (vec![PREFIX.to_owned()], Vec::from_iter(std::env::args_os().skip(1)));
         // The prefix alone is a filter of `cargo test`, which all test targets get.
-        let is_command = matches!(&arguments[..], [first, second, ..] if first == PREFIX && !is_option_of_runner(second));
-        self.run(prefix, Location::caller(), is_command.then_some(arguments), Arguments::from_args).into()
+        let is_command = matches!(
+            &arguments[..], [first, second, ..] if first == PREFIX && !is_option_of_runner(second)
+        );
+        self.run(prefix, Location::caller(), is_command.then_some(arguments), Arguments::from_args)
+            .into()
     }
 
     /// Runs the tests in a process of their own, and panics if one fails.
@@ -68,19 +77,29 @@ impl Target {
     pub fn test(self) {
         let thread = std::thread::current();
         let Some(test) = thread.name().filter(|name| *name != "main") else {
-            panic!("found `test()` of {} outside of the thread of a #[test]; in a `main`, call `.main()`", self.name);
+            panic!(
+                "found `test()` of {} outside of the thread of a #[test]; in a `main`, call \
+                 `.main()`",
+                self.name
+            );
         };
         let storm = next_storm(test);
         let prefix = Vec::from_iter(ONE_TEST.into_iter().chain([test, &storm]).map(str::to_owned));
 
         let arguments = Vec::from_iter(std::env::args_os().skip(1));
-        let after_name = arguments.iter().position(|word| word == "--").and_then(|at| arguments.get(at + 2..));
+        let after_name =
+            arguments.iter().position(|word| word == "--").and_then(|at| arguments.get(at + 2..));
         match after_name.unwrap_or_default() {
             line @ [first, rest @ ..] if *first == *storm => {
                 if rest.is_empty() {
                     terminal::out(format_args!("{REACHED}"));
                 }
-                let code = self.run(prefix, Location::caller(), (!rest.is_empty()).then(|| line.to_vec()), Arguments::default);
+                let code = self.run(
+                    prefix,
+                    Location::caller(),
+                    (!rest.is_empty()).then(|| line.to_vec()),
+                    Arguments::default,
+                );
                 std::process::exit(code.into());
             }
             // This process is meant for a later storm of the same test.
@@ -90,14 +109,26 @@ impl Target {
     }
 
     /// Makes it the system of this process. Then runs a command line, or else the tests.
-    fn run(self, prefix: Vec<String>, caller: &Location<'_>, line: Option<Vec<OsString>>, arguments: fn() -> Arguments) -> u8 {
+    fn run(
+        self,
+        prefix: Vec<String>,
+        caller: &Location<'_>,
+        line: Option<Vec<OsString>>,
+        arguments: fn() -> Arguments,
+    ) -> u8 {
         let Self { name, system, bundled, seeds } = self;
         let system = match system(&name) {
             Ok(system) => &*Box::leak(system),
             Err(why) => return trials::refuse(&format!("{name}: {why}")),
         };
         let command = format!("{} {}", own_command(caller.file()), prefix.join(" ")).leak();
-        Program { name: Some(name), prefix, system, scenarios: Box::new(move || scenarios(bundled.as_ref())) }.install();
+        Program {
+            name: Some(name),
+            prefix,
+            system,
+            scenarios: Box::new(move || scenarios(bundled.as_ref())),
+        }
+        .install();
 
         if let Some(line) = line {
             note_if_unoptimised(system, line[1] == "run" || line[1] == "hunt");
@@ -122,17 +153,26 @@ fn next_storm(test: &str) -> String {
 /// Starts this program for one storm of one test, and passes its output on.
 #[track_caller]
 fn run_apart(name: &str, arguments: &[String]) {
-    let output = match std::env::current_exe().and_then(|program| Command::new(program).args(arguments).output()) {
+    let output = match std::env::current_exe()
+        .and_then(|program| Command::new(program).args(arguments).output())
+    {
         Ok(output) => output,
         Err(error) => panic!("the storm of {name} cannot start its process: {error}"),
     };
-    let (results, notes) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+    let (results, notes) =
+        (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
     let Some((_, results)) = results.split_once(REACHED) else {
         panic!(
-            "found no storm of {name} in a second run of this test, expected each run to call `test()` on its own thread\n{results}{notes}"
+            "found no storm of {name} in a second run of this test, expected each run to call \
+             `test()` on its own thread\n\
+             {results}{notes}"
         );
     };
-    assert!(output.status.success(), "the storm of {name} has failed ({})\n{notes}{results}", output.status);
+    assert!(
+        output.status.success(),
+        "the storm of {name} has failed ({})\n{notes}{results}",
+        output.status
+    );
     // The runner would hide these of a test that passes.
     terminal::err(format_args!("\n{name}:\n{notes}"));
 }
@@ -141,19 +181,24 @@ fn run_apart(name: &str, arguments: &[String]) {
 fn is_inside_of_test() -> bool {
     let thread = std::thread::current();
     let Some(name) = thread.name().filter(|name| *name != "main") else { return false };
-    std::env::args_os().any(|word| word == name) || Backtrace::force_capture().to_string().contains("test::run_test")
+    std::env::args_os().any(|word| word == name)
+        || Backtrace::force_capture().to_string().contains("test::run_test")
 }
 
 fn is_option_of_runner(word: &OsString) -> bool {
-    word.to_str().is_some_and(|word| word.starts_with('-') && !["-h", "--help", "-V", "--version"].contains(&word))
+    word.to_str().is_some_and(|word| {
+        word.starts_with('-') && !["-h", "--help", "-V", "--version"].contains(&word)
+    })
 }
 
-/// Tells why the tests, a campaign or a hunt will be slow. Programs spend their time in system calls.
+/// Tells why the tests, a campaign or a hunt will be slow. Programs spend their time in system
+/// calls.
 fn note_if_unoptimised(system: &dyn AnySystem, has_many_runs: bool) {
     if has_many_runs && !system.has_programs() && squall_harness::is_unoptimised() {
         terminal::err(format_args!(
-            "note: the simulator is not optimised, so these runs take several times as long. Copy all of \
-             `[profile.dev.package]` from \"Your own state machine\" in the README of `squall-sim`.\n"
+            "note: the simulator is not optimised, so these runs take several times as long. Copy \
+             all of `[profile.dev.package]` from \"Your own state machine\" in the README of \
+             `squall-sim`.\n"
         ));
     }
 }
@@ -172,13 +217,18 @@ fn own_command(source_file: &str) -> String {
         return format!("cargo test -p {package} --tests --");
     }
     // The name of the program has underscores where the name of the target has dashes.
-    let target = source_file.trim_end_matches(".rs").split('/').rfind(|part| part.replace('-', "_") == built).unwrap_or(built);
+    let target = source_file
+        .trim_end_matches(".rs")
+        .split('/')
+        .rfind(|part| part.replace('-', "_") == built)
+        .unwrap_or(built);
     format!("cargo test -p {package} --test {target} --")
 }
 
 /// The user's own scenarios, and the bundled ones with these names.
 fn scenarios(bundled: Option<&Vec<String>>) -> Result<Vec<Source>, ScenarioError> {
-    let mut sources = if Path::new(SCENARIOS).is_dir() { scenario::load(SCENARIOS)? } else { Vec::new() };
+    let mut sources =
+        if Path::new(SCENARIOS).is_dir() { scenario::load(SCENARIOS)? } else { Vec::new() };
     let default = DEFAULT_SCENARIOS.into_iter().filter(|_| bundled.is_none() && sources.is_empty());
     for name in Vec::from_iter(bundled.into_iter().flatten().map(String::as_str).chain(default)) {
         for source in crate::cli::run::sources(name)? {

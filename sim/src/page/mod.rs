@@ -1,10 +1,12 @@
 //! Pages for people. Each one is a single file that needs nothing else.
 //!
-//! Style, program and data are in the page, and its policy forbids loading anything. The data are JSON without any `<`,
-//! so no value can end the element that holds them. The program puts them on the page as text only. Names are made
-//! printable first, because control characters can turn text around in a browser as well as in a terminal.
+//! Style, program and data are in the page, and its policy forbids loading anything. The data are
+//! JSON without any `<`, so no value can end the element that holds them. The program puts them on
+//! the page as text only. Names are made printable first, because control characters can turn text
+//! around in a browser as well as in a terminal.
 //!
-//! This module has the parts that all pages share. [`history`] draws the history of clients, and `run` a failing run.
+//! This module has the parts that all pages share. [`history`] draws the history of clients, and
+//! `run` a failing run.
 
 pub mod history;
 #[cfg(feature = "cli")]
@@ -26,7 +28,8 @@ pub struct Page<'a> {
     pub style: &'a str,
     /// The content before the program draws. This is markup, so it holds no data.
     pub body: &'a str,
-    /// The program's parts, in the order in which they need each other. The program finds the data in the element `data`.
+    /// The program's parts, in the order in which they need each other. The program finds the data
+    /// in the element `data`.
     pub scripts: &'a [&'a str],
 }
 
@@ -63,5 +66,9 @@ fn filled(template: &str, parts: &[(&str, String)]) -> String {
 
 /// Escapes text for HTML.
 fn escaped(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;").replace('\'', "&#39;")
+    text.replace('&', "&amp;")
+        .replace('<', "&lt;")
+        .replace('>', "&gt;")
+        .replace('"', "&quot;")
+        .replace('\'', "&#39;")
 }

@@ -1,10 +1,12 @@
-//! Finds out whether each client command has ever worked. One that fails at each start tests nothing, whatever the others do.
+//! Finds out whether each client command has ever worked. One that fails at each start tests
+//! nothing, whatever the others do.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use squall_checkers::violation::Evidence;
 
-/// A client that prints no operations has worked if it outlives its first response by this time. A stall of its thread is shorter.
+/// A client that prints no operations has worked if it outlives its first response by this time. A
+/// stall of its thread is shorter.
 const SURVIVAL_NS: u64 = 200_000_000;
 
 #[derive(Clone, Default)]
@@ -38,14 +40,21 @@ impl ClientRecords {
         self.record(client).last_response_ns = Some(at_ns);
     }
 
-    /// Returns whether a client gets responses, and its present process has had none. It may exit with 0 all the same.
+    /// Returns whether a client gets responses, and its present process has had none. It may exit
+    /// with 0 all the same.
     pub fn lacks_response(&self, client: u8) -> bool {
-        self.records.get(&client).is_some_and(|record| record.last_response_ns.is_some() && record.response_ns.is_none())
+        self.records
+            .get(&client)
+            .is_some_and(|record| record.last_response_ns.is_some() && record.response_ns.is_none())
     }
 
-    /// Returns whether a client has got responses for so long without an end, and one of them after a time.
+    /// Returns whether a client has got responses for so long without an end, and one of them after
+    /// a time.
     pub fn keeps_talking(&self, span_ns: u64, since_ns: u64) -> bool {
-        let mut spans = self.records.values().filter_map(|record| record.response_ns.zip(record.last_response_ns));
+        let mut spans = self
+            .records
+            .values()
+            .filter_map(|record| record.response_ns.zip(record.last_response_ns));
         spans.any(|(first_ns, last_ns)| last_ns > since_ns && last_ns - first_ns >= span_ns)
     }
 
@@ -63,7 +72,8 @@ impl ClientRecords {
     pub fn ended(&mut self, client: u8, failure: Option<LastWords>) -> u32 {
         let record = self.record(client);
         let has_worked = failure.is_none() && !record.prints_operations;
-        (record.response_ns, record.failures) = (None, if failure.is_some() { record.failures + 1 } else { 0 });
+        (record.response_ns, record.failures) =
+            (None, if failure.is_some() { record.failures + 1 } else { 0 });
         record.last_failure = failure;
 
         let failures = record.failures;
@@ -73,12 +83,17 @@ impl ClientRecords {
 
     /// Counts the silent clients that still run after a response.
     pub fn look(&mut self, now_ns: u64) {
-        let survives =
-            |record: &Record| !record.prints_operations && record.response_ns.is_some_and(|at_ns| now_ns >= at_ns + SURVIVAL_NS);
-        self.worked.extend(self.records.iter().filter(|(_, record)| survives(record)).map(|(client, _)| *client));
+        let survives = |record: &Record| {
+            !record.prints_operations
+                && record.response_ns.is_some_and(|at_ns| now_ns >= at_ns + SURVIVAL_NS)
+        };
+        self.worked.extend(
+            self.records.iter().filter(|(_, record)| survives(record)).map(|(client, _)| *client),
+        );
     }
 
-    /// Returns whether any client with one of so many commands has worked. Clients take turns among the commands.
+    /// Returns whether any client with one of so many commands has worked. Clients take turns among
+    /// the commands.
     pub fn has_worked(&self, command: usize, commands: usize) -> bool {
         self.worked.iter().any(|client| usize::from(client - 1) % commands == command)
     }

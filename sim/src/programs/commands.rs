@@ -1,4 +1,5 @@
-//! The command lines of programs with their placeholders, and the files of a new disk. Both are checked before anything runs.
+//! The command lines of programs with their placeholders, and the files of a new disk. Both are
+//! checked before anything runs.
 
 use std::path::{Path, PathBuf};
 
@@ -34,10 +35,13 @@ pub(super) struct Template(Command);
 
 impl Seat {
     fn values(self, placeholder: &str) -> Vec<String> {
-        let (node, address) = ((self.id - 1) % self.nodes + 1, |node| format!("{}:{PORT}", address_of(node)));
+        let (node, address) =
+            ((self.id - 1) % self.nodes + 1, |node| format!("{}:{PORT}", address_of(node)));
         vec![match placeholder {
             "addresses" => return (1..=self.nodes).map(address).collect(),
-            "peers" => return (1..=self.nodes).filter(|other| *other != node).map(address).collect(),
+            "peers" => {
+                return (1..=self.nodes).filter(|other| *other != node).map(address).collect();
+            }
             "hosts" => return (1..=self.nodes).map(name_of).collect(),
             "id" => self.id.to_string(),
             "index" => (self.id - 1).to_string(),
@@ -51,11 +55,13 @@ impl Seat {
         }]
     }
 
-    /// A list that stands alone gives a word for each item. Anywhere else, and as `{list,}`, it is joined by commas.
+    /// A list that stands alone gives a word for each item. Anywhere else, and as `{list,}`, it is
+    /// joined by commas.
     fn fill(self, word: &str) -> Vec<String> {
         let mut filled = word.to_owned();
         for placeholder in placeholders(word) {
-            let (values, braced) = (self.values(placeholder.trim_end_matches(',')), format!("{{{placeholder}}}"));
+            let (values, braced) =
+                (self.values(placeholder.trim_end_matches(',')), format!("{{{placeholder}}}"));
             if word == braced && !placeholder.ends_with(',') {
                 return values;
             }
@@ -67,35 +73,54 @@ impl Seat {
 
 /// The lower-case words in braces. Other braces, such as those of JSON, are plain text.
 fn placeholders(word: &str) -> impl Iterator<Item = &str> {
-    let is_name = |name: &&str| name.len() > 1 && name.trim_end_matches(',').bytes().all(|byte| byte.is_ascii_lowercase());
+    let is_name = |name: &&str| {
+        name.len() > 1 && name.trim_end_matches(',').bytes().all(|byte| byte.is_ascii_lowercase())
+    };
     word.split('{').skip(1).filter_map(|rest| Some(rest.split_once('}')?.0)).filter(is_name)
 }
 
 impl Template {
     pub fn new(line: &str, options: &Options) -> Result<Self, String> {
         let refuse = |why: &str| format!("`{line}`: {why}");
-        let mut arguments = shlex::split(line).ok_or_else(|| refuse("found an open quote, expected its end"))?;
+        let mut arguments =
+            shlex::split(line).ok_or_else(|| refuse("found an open quote, expected its end"))?;
         let known = || OF_CLUSTERS.into_iter().chain(OTHERS);
-        if let Some(found) = placeholders(line).find(|found| known().all(|name| name != found.trim_end_matches(','))) {
+        if let Some(found) =
+            placeholders(line).find(|found| known().all(|name| name != found.trim_end_matches(',')))
+        {
             return Err(refuse(&format!(
                 "found {{{found}}}, expected one of {}{}",
                 Vec::from_iter(known()).join(", "),
                 suggest(found, known())
             )));
         }
-        if let Some(found) = arguments.iter().find(|word| ["|", "&", "&&", ";", "<", ">", ">>", "2>&1"].contains(&word.as_str()))
+        if let Some(found) = arguments
+            .iter()
+            .find(|word| ["|", "&", "&&", ";", "<", ">", ">>", "2>&1"].contains(&word.as_str()))
         {
-            return Err(refuse(&format!("found `{found}`, expected one program with its arguments, because no shell runs it")));
+            return Err(refuse(&format!(
+                "found `{found}`, expected one program with its arguments, because no shell runs it"
+            )));
         }
-        let variables =
-            arguments.iter().take_while(|word| word.split_once('=').is_some_and(|(name, _)| !name.contains('/'))).count();
+        let variables = arguments
+            .iter()
+            .take_while(|word| word.split_once('=').is_some_and(|(name, _)| !name.contains('/')))
+            .count();
         let environment = arguments.drain(..variables).collect();
-        let path = executable(arguments.first().map_or("", String::as_str)).map_err(|why| refuse(&why))?;
+        let path =
+            executable(arguments.first().map_or("", String::as_str)).map_err(|why| refuse(&why))?;
         let real = path.canonicalize().unwrap_or_else(|_| path.clone());
-        // An interpreter in `bin` has its libraries beside that folder, and finds them by its own path.
-        let prefixes = [&path, &real].map(|it| it.parent().filter(|bin| bin.ends_with("bin")).and_then(Path::parent));
+        // An interpreter in `bin` has its libraries beside that folder, and finds them by its own
+        // path.
+        let prefixes = [&path, &real]
+            .map(|it| it.parent().filter(|bin| bin.ends_with("bin")).and_then(Path::parent));
         let mut shared = vec![text(&path), text(&real)];
-        shared.extend(prefixes.iter().flatten().flat_map(|prefix| ["bin", "lib", "pyvenv.cfg"].map(|it| text(&prefix.join(it)))));
+        shared.extend(
+            prefixes
+                .iter()
+                .flatten()
+                .flat_map(|prefix| ["bin", "lib", "pyvenv.cfg"].map(|it| text(&prefix.join(it)))),
+        );
         for folder in &options.share {
             shared.push(text(
                 &std::fs::metadata(folder)
@@ -116,12 +141,18 @@ impl Template {
 
     pub fn knows_other_nodes(&self) -> bool {
         let words = self.0.arguments.iter().chain(&self.0.environment);
-        words.flat_map(|word| placeholders(word)).any(|name| OF_CLUSTERS.contains(&name.trim_end_matches(',')))
+        words
+            .flat_map(|word| placeholders(word))
+            .any(|name| OF_CLUSTERS.contains(&name.trim_end_matches(',')))
     }
 
     pub fn fill(&self, seat: Seat) -> Command {
         let fill = |words: &[String]| words.iter().flat_map(|word| seat.fill(word)).collect();
-        Command { arguments: fill(&self.0.arguments), environment: fill(&self.0.environment), ..self.0.clone() }
+        Command {
+            arguments: fill(&self.0.arguments),
+            environment: fill(&self.0.environment),
+            ..self.0.clone()
+        }
     }
 }
 
@@ -134,17 +165,25 @@ fn executable(name: &str) -> Result<PathBuf, String> {
     let (found, place) = match name.contains('/') {
         true => (Some(PathBuf::from(name)).filter(|path| path.is_file()), ""),
         false => (
-            std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default()).map(|it| it.join(name)).find(|it| it.is_file()),
+            std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default())
+                .map(|it| it.join(name))
+                .find(|it| it.is_file()),
             " in PATH",
         ),
     };
     let found = found.and_then(|path| std::path::absolute(path).ok());
-    let path =
-        found.ok_or_else(|| format!("found no file {name:?}{place}, expected an executable, such as ./target/debug/NAME"))?;
+    let path = found.ok_or_else(|| {
+        format!(
+            "found no file {name:?}{place}, expected an executable, such as ./target/debug/NAME"
+        )
+    })?;
     let mut magic = [0; 2];
-    match std::fs::File::open(&path).and_then(|mut file| std::io::Read::read_exact(&mut file, &mut magic)) {
+    match std::fs::File::open(&path)
+        .and_then(|mut file| std::io::Read::read_exact(&mut file, &mut magic))
+    {
         Ok(()) if &magic == b"#!" => Err(format!(
-            "found the script {}, expected a compiled executable; name the real interpreter, and pass a script with --file",
+            "found the script {}, expected a compiled executable; name the real interpreter, and \
+             pass a script with --file",
             path.display()
         )),
         _ => Ok(path),
@@ -160,7 +199,8 @@ pub(super) fn first_disk(options: &Options) -> Result<Disk, String> {
         to.split('/')
             .filter(|name| !["", "."].contains(name))
             .for_each(|name| if name == ".." { _ = place.pop() } else { place.push(name) });
-        copy(Path::new(from), &place, &mut files).map_err(|error| format!("--file {from}: {error}"))?;
+        copy(Path::new(from), &place, &mut files)
+            .map_err(|error| format!("--file {from}: {error}"))?;
     }
     files.sort();
     files.dedup();
@@ -169,13 +209,18 @@ pub(super) fn first_disk(options: &Options) -> Result<Disk, String> {
         "journaled" => FileSystem::Journaled,
         _ => FileSystem::Ordered,
     };
-    Disk::with_tree(file_system, &files).map_err(|_| "--file: found two files for one path, expected one".to_owned())
+    Disk::with_tree(file_system, &files)
+        .map_err(|_| "--file: found two files for one path, expected one".to_owned())
 }
 
 fn copy(from: &Path, to: &Path, files: &mut Vec<(String, Bytes)>) -> std::io::Result<()> {
     let about = std::fs::metadata(from)?;
-    if files.iter().map(|(_, bytes)| bytes.len() as u64 + 65_536).sum::<u64>() + about.len() > COPIED_BYTES_MAX {
-        return Err(std::io::Error::other("found too much, expected at most 256 MiB or 4,000 files; --share copies nothing"));
+    if files.iter().map(|(_, bytes)| bytes.len() as u64 + 65_536).sum::<u64>() + about.len()
+        > COPIED_BYTES_MAX
+    {
+        return Err(std::io::Error::other(
+            "found too much, expected at most 256 MiB or 4,000 files; --share copies nothing",
+        ));
     }
     if about.is_dir() {
         files.push((text(&to.join("")), Bytes::new()));

@@ -1,4 +1,5 @@
-//! Judges what programs print and how they end. Not here: their operations (`history`), and their progress (`system`).
+//! Judges what programs print and how they end. Not here: their operations (`history`), and their
+//! progress (`system`).
 
 use core::net::SocketAddrV4;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -50,7 +51,8 @@ pub(super) struct Judge {
     processes: BTreeMap<Who, Process>,
     /// The nodes without power. All others refuse segments while their server is down.
     dark: BTreeSet<NodeId>,
-    /// Work for the hooks: such refusals, and the clients that have ended, each with its failures in a row.
+    /// Work for the hooks: such refusals, and the clients that have ended, each with its failures
+    /// in a row.
     pub refusals: Vec<(NodeId, NodeId, Segment)>,
     pub ended_clients: Vec<(u8, u32)>,
     pub clients: ClientRecords,
@@ -63,7 +65,8 @@ pub(super) struct Judge {
     pub reports_progress: bool,
     /// The classes of excused exceptions that are no errors of a connection.
     pub unusual_errors: BTreeSet<String>,
-    /// The last client that has failed, and the addresses of the servers. They may explain a lack of progress.
+    /// The last client that has failed, and the addresses of the servers. They may explain a lack
+    /// of progress.
     pub last_failure: Option<LastWords>,
     pub listeners: BTreeSet<SocketAddrV4>,
     last_term: u64,
@@ -87,7 +90,8 @@ struct Process {
 
 impl Judge {
     pub fn new(programs: Programs, sight: Sight) -> Self {
-        let (history, processes, dark, refusals, ended_clients, last_failure, listeners) = Default::default();
+        let (history, processes, dark, refusals, ended_clients, last_failure, listeners) =
+            Default::default();
         let expects_progress = programs.spec.options.model.is_some();
         Self {
             sight,
@@ -122,7 +126,8 @@ impl Judge {
     }
 
     fn fail(&mut self, who: Who, check: &str, property: Property, what: &str) {
-        let violation = Violation::new(property, format!("{} {what}", self.name(who))).because(self.process(who).lines.clone());
+        let violation = Violation::new(property, format!("{} {what}", self.name(who)))
+            .because(self.process(who).lines.clone());
         self.sight.found_by(check, Some(violation));
     }
 
@@ -132,12 +137,19 @@ impl Judge {
         self.fail(who, "support", Property::GaveUp, what);
     }
 
-    /// The last lines of the first server and the first client, which may explain why nothing works.
+    /// The last lines of the first server and the first client, which may explain why nothing
+    /// works.
     pub fn last_lines(&self) -> Vec<Evidence> {
         let first = |is_client: bool| {
-            self.processes.iter().find(|((_, client), process)| (*client > 0) == is_client && !process.lines.is_empty())
+            self.processes.iter().find(|((_, client), process)| {
+                (*client > 0) == is_client && !process.lines.is_empty()
+            })
         };
-        [false, true].into_iter().filter_map(first).flat_map(|(_, process)| process.lines.clone()).collect()
+        [false, true]
+            .into_iter()
+            .filter_map(first)
+            .flat_map(|(_, process)| process.lines.clone())
+            .collect()
     }
 
     fn came_up(&mut self, node: u64) {
@@ -155,18 +167,26 @@ impl Judge {
 
         // A server may log the requests of its clients, and `squall: fail` may quote an operation.
         let (options, request) = (&self.programs.spec.options, request_in(line));
-        let may_be_operation = line.starts_with('{') || request.is_none() && (who.1 > 0 || options.client.is_empty());
+        let may_be_operation =
+            line.starts_with('{') || request.is_none() && (who.1 > 0 || options.client.is_empty());
         if let Some(fields) = may_be_operation.then(|| history::event_in(line)).flatten() {
             let client = if who.1 > 0 { who.1.into() } else { who.0 };
             self.clients.printed_operation(who.1);
-            if who.1 > 0 && fields.as_ref().is_ok_and(|fields| fields.get("type").is_some_and(|kind| kind == "ok")) {
+            if who.1 > 0
+                && fields
+                    .as_ref()
+                    .is_ok_and(|fields| fields.get("type").is_some_and(|kind| kind == "ok"))
+            {
                 self.clients.succeeded(who.1);
             }
             let added = match options.model {
-                Some(_) => fields.and_then(|fields| self.history.add((client, process.start), fields, printed)),
+                Some(_) => fields
+                    .and_then(|fields| self.history.add((client, process.start), fields, printed)),
                 None => Err("--model, by which such operations are judged".to_owned()),
             };
-            return added.unwrap_or_else(|expected| self.refuse(who, USAGE, &format!("prints {short}; expected {expected}")));
+            return added.unwrap_or_else(|expected| {
+                self.refuse(who, USAGE, &format!("prints {short}; expected {expected}"))
+            });
         }
 
         process.lines.drain(..process.lines.len().saturating_sub(LAST_LINES - 1));
@@ -200,11 +220,18 @@ impl Judge {
     }
 
     fn claimed_term(&mut self, node: u64, term: u64, at_ns: u64, event: u64) {
-        let claim = Evidence { event, at_ns, node, what: format!("n{node} is leader of term {term}") };
+        let claim =
+            Evidence { event, at_ns, node, what: format!("n{node} is leader of term {term}") };
         let first = self.leaders.entry(term).or_insert_with(|| claim.clone());
         if first.node != node {
-            let found = format!("n{} and n{node} have both printed that they lead term {term}", first.node);
-            self.sight.found_by("leaders", Some(Violation::new(Property::ElectionSafety, found).because([first.clone(), claim])));
+            let found =
+                format!("n{} and n{node} have both printed that they lead term {term}", first.node);
+            self.sight.found_by(
+                "leaders",
+                Some(
+                    Violation::new(Property::ElectionSafety, found).because([first.clone(), claim]),
+                ),
+            );
         }
     }
 
@@ -216,54 +243,79 @@ impl Judge {
         }
 
         match (word, rest) {
-            ("fail" | "fail:", why) => self.fail(who, "output", Property::StateMachineSafety, &format!("fails: {why}")),
+            ("fail" | "fail:", why) => {
+                self.fail(who, "output", Property::StateMachineSafety, &format!("fails: {why}"))
+            }
             ("progress", _) => self.progressed(at_ns),
             ("mark", name) => match kept(name) {
                 Some(name) => {
                     self.programs.notes().marks.insert(name.to_owned());
                     self.sight.happened_with(Event::Mark, name, who.0);
                 }
-                None => self.refuse(who, USAGE, &format!("prints the mark {name}; expected at most {MARKS_MAX} different names")),
+                None => self.refuse(
+                    who,
+                    USAGE,
+                    &format!(
+                        "prints the mark {name}; expected at most {MARKS_MAX} different names"
+                    ),
+                ),
             },
             // Its machine reports the role.
             ("leader" | "follower", _) if who.1 == 0 => {}
             _ => self.refuse(
                 who,
                 USAGE,
-                &format!("prints `squall: {request}`; expected fail, mark, progress, or at a node leader or follower"),
+                &format!(
+                    "prints `squall: {request}`; expected fail, mark, progress, or at a node \
+                     leader or follower"
+                ),
             ),
         }
     }
 
     fn ended(&mut self, who @ (node, client): Who, exit: &Exit, missed: &[String], at_ns: u64) {
         let may_end = self.process(who).may_end;
-        let error = if let Exit::Code(code) = exit { self.process(who).reader.exited(*code, at_ns) } else { None };
-        let what =
-            match (error.as_ref().or(self.process(who).error.as_ref()).map(Uncaught::words), self.process(who).lines.back()) {
-                (Some(error), _) => format!("{error}, and {exit}"),
-                (None, Some(last)) => format!("{exit} after: {}", last.what),
-                (None, None) => exit.to_string(),
-            };
-        let last_error =
-            error.as_ref().or(self.processes[&who].error.as_ref()).filter(|error| client > 0 && !error.is_assertion());
+        let error = if let Exit::Code(code) = exit {
+            self.process(who).reader.exited(*code, at_ns)
+        } else {
+            None
+        };
+        let what = match (
+            error.as_ref().or(self.process(who).error.as_ref()).map(Uncaught::words),
+            self.process(who).lines.back(),
+        ) {
+            (Some(error), _) => format!("{error}, and {exit}"),
+            (None, Some(last)) => format!("{exit} after: {}", last.what),
+            (None, None) => exit.to_string(),
+        };
+        let last_error = error
+            .as_ref()
+            .or(self.processes[&who].error.as_ref())
+            .filter(|error| client > 0 && !error.is_assertion());
         self.unusual_errors.extend(last_error.and_then(Uncaught::unusual_class).map(str::to_owned));
         let what = what + &hint_at_files(missed);
 
         let has_crashed = matches!(exit, Exit::Signal(signal) if CRASHES.contains(signal))
             || error.as_ref().is_some_and(Uncaught::is_memory_fault);
-        let (has_panicked, options) = (self.process(who).error.is_some(), &self.programs.spec.options);
+        let (has_panicked, options) =
+            (self.process(who).error.is_some(), &self.programs.spec.options);
         let excuse = match exit {
             Exit::Unsupported(what) => return self.refuse(who, UNSUPPORTED, what),
             _ if has_crashed => Err(()),
-            _ if may_end => Ok((error.is_some() || *exit == Exit::Signal(SIGABRT)).then_some(Excuse::FailedShutdown)),
-            _ if client == 0 && self.sight.has_disk_failed(node) => Ok(Some(Excuse::HaltAfterDiskFault)),
+            _ if may_end => Ok((error.is_some() || *exit == Exit::Signal(SIGABRT))
+                .then_some(Excuse::FailedShutdown)),
+            _ if client == 0 && self.sight.has_disk_failed(node) => {
+                Ok(Some(Excuse::HaltAfterDiskFault))
+            }
             Exit::Code(0) if self.clients.lacks_response(client) => Ok(Some(Excuse::ClientError)),
             Exit::Code(0) if client > 0 || options.client.is_empty() => {
                 self.progressed(at_ns);
                 Ok(None)
             }
             _ if error.is_some_and(|error| client == 0 || error.is_assertion()) => Err(()),
-            Exit::Code(_) | Exit::Signal(SIGPIPE | SIGALRM) if client > 0 => Ok(Some(Excuse::ClientError)),
+            Exit::Code(_) | Exit::Signal(SIGPIPE | SIGALRM) if client > 0 => {
+                Ok(Some(Excuse::ClientError))
+            }
             // It was built with `panic = "abort"`.
             Exit::Signal(SIGABRT) if client > 0 && has_panicked => Ok(Some(Excuse::ClientError)),
             Exit::Code(code) if options.may_exit.contains(code) => Ok(Some(Excuse::AllowedExit)),
@@ -287,9 +339,11 @@ impl Judge {
 /// Names a file of the user that a process has looked for in vain.
 fn hint_at_files(missed: &[String]) -> String {
     let of_user = missed.iter().map(|path| path.strip_prefix("/srv/").unwrap_or(path));
-    let mut of_user = of_user.filter(|path| !["/proc/", "/sys/", "/etc/"].iter().any(|it| path.starts_with(it)));
+    let mut of_user =
+        of_user.filter(|path| !["/proc/", "/sys/", "/etc/"].iter().any(|it| path.starts_with(it)));
     let path = of_user.find(|path| Path::new(path).is_file());
-    path.map(|path| format!("\n  its disk lacks {path}; `--file {path}` puts it there")).unwrap_or_default()
+    path.map(|path| format!("\n  its disk lacks {path}; `--file {path}` puts it there"))
+        .unwrap_or_default()
 }
 
 /// The name of a mark for as long as this process lives, unless there are too many.
@@ -322,7 +376,9 @@ impl Observer<Machine> for Judge {
         match event {
             WorldEvent::Observed { node: NodeId(node), observation } => match observation {
                 Report::Line(process, line) => self.printed((node, *process), line, at_ns, number),
-                Report::Ended(process, exit, missed) => self.ended((node, *process), exit, missed, at_ns),
+                Report::Ended(process, exit, missed) => {
+                    self.ended((node, *process), exit, missed, at_ns)
+                }
                 Report::Listens(_, address) => _ = self.listeners.insert(*address),
                 Report::Idle => self.came_up(node),
                 Report::Role(role, term) => {
@@ -330,8 +386,11 @@ impl Observer<Machine> for Judge {
                         self.claimed_term(node, *term, at_ns, number);
                     }
                     // Without terms, the latest claim wins.
-                    self.last_term =
-                        if *term == 0 { self.last_term.saturating_add((*role == RoleKind::Leader).into()) } else { *term };
+                    self.last_term = if *term == 0 {
+                        self.last_term.saturating_add((*role == RoleKind::Leader).into())
+                    } else {
+                        *term
+                    };
                     self.came_up(node);
                     self.sight.became(node, self.last_term, *role);
                 }
@@ -341,14 +400,20 @@ impl Observer<Machine> for Judge {
                 self.processes.remove(&(node.0, 0));
             }
             WorldEvent::PowerLost { node, .. } => _ = self.dark.insert(node),
-            WorldEvent::RequestDelivered { to, request: Request::Stop, .. } => self.process((to.0, 0)).may_end = true,
+            WorldEvent::RequestDelivered { to, request: Request::Stop, .. } => {
+                self.process((to.0, 0)).may_end = true
+            }
             WorldEvent::RequestDelivered { to, request: Request::Start(client, _), .. } => {
                 drop(self.processes.remove(&(to.0, *client)))
             }
-            WorldEvent::Dropped { from, to, message, why: DropReason::Down, .. } if !self.dark.contains(&to) => {
+            WorldEvent::Dropped { from, to, message, why: DropReason::Down, .. }
+                if !self.dark.contains(&to) =>
+            {
                 self.refusals.extend(message.refusal().map(|reset| (to, from, reset)));
             }
-            WorldEvent::Sent { from, message, .. } if message.label().kind == "data" => self.sight.happened(Event::Sent, from.0),
+            WorldEvent::Sent { from, message, .. } if message.label().kind == "data" => {
+                self.sight.happened(Event::Sent, from.0)
+            }
             WorldEvent::Delivered { to, message, .. } if message.label().kind == "data" => {
                 self.sight.happened(Event::Received, to.0)
             }

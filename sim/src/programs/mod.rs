@@ -1,4 +1,5 @@
-//! Unchanged executables as a system under test. `squall-linux` runs them, and this module starts and judges them.
+//! Unchanged executables as a system under test. `squall-linux` runs them, and this module starts
+//! and judges them.
 //!
 //! Read next: `options`, `system`, `judge`.
 
@@ -40,14 +41,18 @@ const ANSWERS: &str = "answers";
 const SIGNS_OF_PROGRESS: &str = "signs of progress";
 
 #[cfg(any(not(programs), feature = "harness"))]
-pub(crate) const OTHER_PLATFORM: &str = "found programs on another platform, expected Linux with glibc on x86-64";
+pub(crate) const OTHER_PLATFORM: &str =
+    "found programs on another platform, expected Linux with glibc on x86-64";
 
 #[cfg(not(programs))]
-pub(crate) fn system(_: Options) -> Result<Box<dyn squall_core::runner::system::AnySystem>, String> {
+pub(crate) fn system(
+    _: Options,
+) -> Result<Box<dyn squall_core::runner::system::AnySystem>, String> {
     Err(OTHER_PLATFORM.to_owned())
 }
 
-/// The scenarios that run if a command names none. They are short, and demand only what any service should survive.
+/// The scenarios that run if a command names none. They are short, and demand only what any service
+/// should survive.
 pub(crate) fn scenarios() -> Vec<Source> {
     let files = [
         ("short", include_str!("scenarios/short.ron")),
@@ -60,14 +65,21 @@ pub(crate) fn scenarios() -> Vec<Source> {
         ("mixed", include_str!("scenarios/mixed.ron")),
     ];
     files
-        .map(|(name, text)| Source { name: format!("{FOLDER}{name}"), file: format!("{FOLDER}{name}"), text: text.into() })
+        .map(|(name, text)| Source {
+            name: format!("{FOLDER}{name}"),
+            file: format!("{FOLDER}{name}"),
+            text: text.into(),
+        })
         .into()
 }
 
 /// The scenario of a smoke run.
 pub(crate) fn smoke(nodes: u64, clients: u64) -> Source {
     let name = format!("{SMOKE}{nodes}-{clients}");
-    let text = format!(r#"Scenario(nodes: {nodes}, safety: "200ms", clients: [Kv(count: {})])"#, clients.clamp(1, 64));
+    let text = format!(
+        r#"Scenario(nodes: {nodes}, safety: "200ms", clients: [Kv(count: {})])"#,
+        clients.clamp(1, 64)
+    );
     Source { file: name.clone(), name, text }
 }
 

@@ -1,4 +1,5 @@
-//! The options that name programs. They fit any command, so they are taken out of a command line before it is read.
+//! The options that name programs. They fit any command, so they are taken out of a command line
+//! before it is read.
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -9,9 +10,17 @@ use crate::scenario::error::read_file;
 use crate::seeds::record::split_system;
 
 #[derive(Clone, Debug, Parser)]
-#[command(name = "squall", no_binary_name = true, about = None, next_help_heading = "Programs (see sim/docs/programs.md)")]
+#[
+    command(
+        name = "squall",
+        no_binary_name = true,
+        about = None,
+        next_help_heading = "Programs (see sim/docs/programs.md)"
+    )
+]
 pub(crate) struct Options {
-    /// Run this command line on each node, such as './shop data {address} {addresses}'. Repeat it to give each node its own.
+    /// Run this command line on each node, such as './shop data {address} {addresses}'. Repeat it
+    /// to give each node its own.
     #[arg(long, value_name = "COMMAND")]
     pub node: Vec<String>,
     /// Run this command line as each client, such as './shopper {addresses}'. May be repeated.
@@ -23,20 +32,44 @@ pub(crate) struct Options {
     /// The state of an object before the first operation, as for `squall check`.
     #[arg(long, value_name = "STATE", requires = "model", allow_negative_numbers = true)]
     pub initial: Option<String>,
-    /// The number of nodes [default: 1 if their command names no others, else that of the scenario].
-    #[arg(long, value_name = "N", requires = "node", value_parser = clap::value_parser!(u64).range(1..=9))]
+    /// The number of nodes [default: 1 if their command names no others, else that of the
+    /// scenario].
+    #[
+        arg(
+            long,
+            value_name = "N",
+            requires = "node",
+            value_parser = clap::value_parser!(u64).range(1..=9)
+        )
+    ]
     pub nodes: Option<u64>,
     /// The number of clients [default: that of the scenario].
-    #[arg(long, value_name = "N", requires = "client", value_parser = clap::value_parser!(u64).range(1..=100))]
+    #[
+        arg(
+            long,
+            value_name = "N",
+            requires = "client",
+            value_parser = clap::value_parser!(u64).range(1..=100)
+        )
+    ]
     pub clients: Option<u64>,
-    /// Copy this file or folder onto each disk, to the same path or to another one. May be repeated.
+    /// Copy this file or folder onto each disk, to the same path or to another one. May be
+    /// repeated.
     #[arg(long, value_name = "PATH[=TO]", requires = "node")]
     pub file: Vec<String>,
     /// Let programs read this real folder, such as one with libraries. May be repeated.
     #[arg(long, value_name = "DIR", requires = "node")]
     pub share: Vec<String>,
     /// The promises of the file system about a power loss, from the weakest to the strongest.
-    #[arg(long, value_name = "KIND", default_value = "ordered", requires = "node", value_parser = ["posix", "ordered", "journaled"])]
+    #[
+        arg(
+            long,
+            value_name = "KIND",
+            default_value = "ordered",
+            requires = "node",
+            value_parser = ["posix", "ordered", "journaled"]
+        )
+    ]
     pub file_system: String,
     /// Restart a node that exits with this code, instead of failing the run. May be repeated.
     #[arg(long, value_name = "CODE", requires = "node")]
@@ -48,22 +81,37 @@ pub(crate) struct Options {
     #[arg(long, value_name = "TEXT", requires = "node")]
     pub fail_text: Vec<String>,
     /// The day on which each run begins.
-    #[arg(long, value_name = "YYYY-MM-DD", default_value = "2027-06-01", requires = "node", value_parser = midnight_ns)]
+    #[
+        arg(
+            long,
+            value_name = "YYYY-MM-DD",
+            default_value = "2027-06-01",
+            requires = "node",
+            value_parser = midnight_ns
+        )
+    ]
     pub date: u64,
 }
 
 impl Options {
-    /// Takes the words of these options out of a command line, if it names a program or a record of one.
+    /// Takes the words of these options out of a command line, if it names a program or a record of
+    /// one.
     pub fn take_words(line: &mut Vec<OsString>, has_record: bool) -> Vec<String> {
         let (command, mut ours, mut others) = (Self::command(), Vec::new(), Vec::new());
         let mut rest = line.iter().peekable();
         while let Some(word) = rest.next() {
             let text = word.to_str().unwrap_or_default();
-            let (name, attached) = text.split_once('=').map_or((text, None), |(name, value)| (name, Some(value)));
-            let is_ours = command.get_arguments().any(|it| it.get_long() == name.strip_prefix("--"));
+            let (name, attached) =
+                text.split_once('=').map_or((text, None), |(name, value)| (name, Some(value)));
+            let is_ours =
+                command.get_arguments().any(|it| it.get_long() == name.strip_prefix("--"));
             match attached.or_else(|| rest.peek()?.to_str()) {
                 // `replay --node 2` and `--node n2` choose events.
-                Some(value) if is_ours && (name != "--node" || value.trim_start_matches('n').parse::<u64>().is_err()) => {
+                Some(value)
+                    if is_ours
+                        && (name != "--node"
+                            || value.trim_start_matches('n').parse::<u64>().is_err()) =>
+                {
                     ours.extend([name.to_owned(), value.to_owned()]);
                     rest.next_if(|_| attached.is_none());
                 }
@@ -84,8 +132,13 @@ impl Options {
 
     /// That text, if a command line names a record of programs.
     pub fn recorded(line: &[OsString]) -> Option<String> {
-        let files = line.iter().map(Path::new).filter(|path| path.extension().is_some_and(|it| it == "ron") && path.is_file());
-        files.filter_map(|path| Some(split_system(&read_file(path).ok()?)?.0)).find(|name| name.starts_with("--"))
+        let files = line
+            .iter()
+            .map(Path::new)
+            .filter(|path| path.extension().is_some_and(|it| it == "ron") && path.is_file());
+        files
+            .filter_map(|path| Some(split_system(&read_file(path).ok()?)?.0))
+            .find(|name| name.starts_with("--"))
     }
 }
 
@@ -98,7 +151,8 @@ fn midnight_ns(date: &str) -> Result<u64, String> {
     };
     match Vec::from_iter(date.split('-').map(|part| part.parse().unwrap_or(0)))[..] {
         [year @ 1971..2100, month @ 1..=12, day @ 1..=31] if day <= days_of(year, month) => {
-            let before: u64 = (1970 * 12..year * 12 + month - 1).map(|n| days_of(n / 12, n % 12 + 1)).sum();
+            let before: u64 =
+                (1970 * 12..year * 12 + month - 1).map(|n| days_of(n / 12, n % 12 + 1)).sum();
             Ok((before + day - 1) * 86_400 * 1_000_000_000)
         }
         _ => Err(format!("found {date:?}, expected a day from 1971 to 2099, such as 2027-06-01")),

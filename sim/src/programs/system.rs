@@ -1,4 +1,5 @@
-//! Programs in a run: their starts, the faults that only they can carry out, and the progress that they owe after the healing.
+//! Programs in a run: their starts, the faults that only they can carry out, and the progress that
+//! they owe after the healing.
 //!
 //! The plan's clients only say how many there are. Not here: verdicts on single events (`judge`).
 
@@ -15,8 +16,8 @@ use squall_core::run::clients::{ClientContext, Totals};
 use squall_core::run::record::course::Called;
 use squall_core::run::settings::{self, SettingsError};
 use squall_core::system::{
-    Abilities, Asked, Begin, Caller, Clients, Context, Hooks, Next, Notice, Proposal, Setup, Sight, Standing, System, SystemKind,
-    Turn, WrongAnswer,
+    Abilities, Asked, Begin, Caller, Clients, Context, Hooks, Next, Notice, Proposal, Setup, Sight,
+    Standing, System, SystemKind, Turn, WrongAnswer,
 };
 use squall_core::world::Settings;
 use squall_entropy::v1::mix;
@@ -39,7 +40,8 @@ const SETTLE_NS_MIN: u64 = Nanos::ms(30_000).0;
 /// A run continues for so long after that progress, so that reads can show what was lost.
 const AFTERWARDS_NS: u64 = Nanos::ms(450).0;
 
-/// A client that ends only at an error cannot show progress. So none is demanded once it has got responses for so long.
+/// A client that ends only at an error cannot show progress. So none is demanded once it has got
+/// responses for so long.
 const TALKING_NS: u64 = SETTLE_NS_MIN / 2;
 
 /// The time before a client starts, at first and after its end.
@@ -116,8 +118,12 @@ impl System for Programs {
     }
 
     fn set_up(&self, plan: Arc<Plan>, _: How, _: Abilities) -> Result<Setup<Self>, SettingsError> {
-        let (mut plan, Spec { options, clients, disk, .. }) = (Arc::unwrap_or_clone(plan), &*self.spec);
-        let count = std::mem::take(&mut plan.clients).len().max(clients.len()).min(if clients.is_empty() { 0 } else { 100 });
+        let (mut plan, Spec { options, clients, disk, .. }) =
+            (Arc::unwrap_or_clone(plan), &*self.spec);
+        let count = std::mem::take(&mut plan.clients)
+            .len()
+            .max(clients.len())
+            .min(if clients.is_empty() { 0 } else { 100 });
         let mut ignored = plan.engine.changed();
         for fault in &mut plan.faults {
             // Nobody knows which nodes a program can do without.
@@ -125,13 +131,23 @@ impl System for Programs {
                 fault.ends = Ends::WithPhase;
                 ignored.push("permanent");
             }
-            if fault.what.is_of_deployment() && !matches!(fault.what, What::Restart(_) | What::CutClients(_)) {
+            if fault.what.is_of_deployment()
+                && !matches!(fault.what, What::Restart(_) | What::CutClients(_))
+            {
                 ignored.push(fault.what.kind());
             }
         }
         let (leader_text, stormy_ns) = (options.leader_text.clone(), plan.safety.0);
-        let config = Config { nodes: plan.nodes, wall_ns: options.date, stormy_ns, leader_text, ..Config::default() };
-        let mut nodes = Vec::from_iter((1..=plan.nodes).map(|node| (NodeId(node), Config { node, ..config.clone() })));
+        let config = Config {
+            nodes: plan.nodes,
+            wall_ns: options.date,
+            stormy_ns,
+            leader_text,
+            ..Config::default()
+        };
+        let mut nodes = Vec::from_iter(
+            (1..=plan.nodes).map(|node| (NodeId(node), Config { node, ..config.clone() })),
+        );
         nodes.push((NodeId(plan.nodes + 1), Config { disk: disk.clone(), ..config }));
         Ok(Setup {
             hooks: Operator {
@@ -143,10 +159,16 @@ impl System for Programs {
                 served_ns: None,
                 has_fresh_clients: false,
             },
-            judge: |hooks, plan, watch| Judge::new(hooks.programs.clone(), Sight::new(plan, watch).without_roles()),
+            judge: |hooks, plan, watch| {
+                Judge::new(hooks.programs.clone(), Sight::new(plan, watch).without_roles())
+            },
             nodes,
             // The links of the one client carry the orders.
-            settings: Settings { clients: 1, client_links: LinkWeather::calm(1, 1), ..settings::world(&plan) },
+            settings: Settings {
+                clients: 1,
+                client_links: LinkWeather::calm(1, 1),
+                ..settings::world(&plan)
+            },
             plan: Arc::new(plan),
             driver: None,
             cluster_clients: Vec::new(),
@@ -187,19 +209,29 @@ impl System for Programs {
         account.count(ANSWERS, judge.history.answers());
         account.count(SIGNS_OF_PROGRESS, judge.signs);
         account.count("printed terms", judge.leaders.len() as u64);
-        account.excused.extend(judge.unusual_errors.iter().map(|class| (format!("client_error ({class})"), 1)));
+        account.excused.extend(
+            judge.unusual_errors.iter().map(|class| (format!("client_error ({class})"), 1)),
+        );
 
         for (at, command) in commands.iter().enumerate() {
-            account.premise(judge.clients.has_worked(at, commands.len()), &format!("the client `{command}` never worked"));
+            account.premise(
+                judge.clients.has_worked(at, commands.len()),
+                &format!("the client `{command}` never worked"),
+            );
         }
         if let Some(model) = model {
-            let otherwise =
-                format!("no answer depends on the state, so the model {model} could refute none; expected some reads");
+            let otherwise = format!(
+                "no answer depends on the state, so the model {model} could refute none; expected \
+                 some reads"
+            );
             account.premise(judge.history.is_refutable, &otherwise);
         }
 
         // A program that offers no service only has to survive.
-        if !commands.is_empty() || !judge.listeners.is_empty() || plan.expect.ends().contains(&Expect::Progresses) {
+        if !commands.is_empty()
+            || !judge.listeners.is_empty()
+            || plan.expect.ends().contains(&Expect::Progresses)
+        {
             account.demand("progress", judge.signs > 0 || model.is_some());
         }
     }
@@ -210,9 +242,17 @@ impl Operator {
         let (spec, plan, now_ns) = (&self.programs.spec, cx.plan, cx.now_ns());
         let jumps_ns = *self.jumps_ns.entry(node.0).or_insert_with(|| {
             cx.put_folder(node, spec.disk.clone());
-            plan.clocks.iter().find(|clock| clock.node() == Some(node.0)).map_or(0, |clock| clock.offset.0.cast_signed())
+            plan.clocks
+                .iter()
+                .find(|clock| clock.node() == Some(node.0))
+                .map_or(0, |clock| clock.offset.0.cast_signed())
         });
-        let seat = Seat { id: node.0, nodes: plan.nodes, start: 0, seed: mix(plan.seed, node.0, 0, 0, 0) >> 33 };
+        let seat = Seat {
+            id: node.0,
+            nodes: plan.nodes,
+            start: 0,
+            seed: mix(plan.seed, node.0, 0, 0, 0) >> 33,
+        };
         let listing = cx.with_disk(node, Disk::inodes).unwrap_or_default();
         cx.reconfigure(node, |config| {
             (config.command, config.listing) = (Some(spec.server(node.0).fill(seat)), listing);
@@ -224,20 +264,27 @@ impl Operator {
     fn start_client(&mut self, cx: &mut Context<'_, Programs>, number: u8) {
         self.client_starts += 1;
         let (nodes, start) = (cx.plan.nodes, self.client_starts);
-        let seat = Seat { id: number.into(), nodes, start, seed: mix(cx.plan.seed, 0, start, 0, 0) >> 33 };
-        cx.request(NodeId(nodes + 1), Request::Start(number, self.programs.spec.client(number).fill(seat)));
+        let seat =
+            Seat { id: number.into(), nodes, start, seed: mix(cx.plan.seed, 0, start, 0, 0) >> 33 };
+        cx.request(
+            NodeId(nodes + 1),
+            Request::Start(number, self.programs.spec.client(number).fill(seat)),
+        );
     }
 
     /// Connections live in the simulated kernels, so the arena cannot end them.
     fn end_connections(cx: &mut Context<'_, Programs>, action: ArenaAction) {
         match action {
             ArenaAction::Kill(node) => {
-                let farewells = cx.with_process(NodeId(node), Machine::farewells).unwrap_or_default();
-                farewells.into_iter().for_each(|(to, segment)| cx.send_for(NodeId(node), to, segment));
+                let farewells =
+                    cx.with_process(NodeId(node), Machine::farewells).unwrap_or_default();
+                farewells
+                    .into_iter()
+                    .for_each(|(to, segment)| cx.send_for(NodeId(node), to, segment));
             }
-            ArenaAction::Reset(one, other) => {
-                [(one, other), (other, one)].into_iter().for_each(|(at, with)| cx.request(NodeId(at), Request::Reset(with)))
-            }
+            ArenaAction::Reset(one, other) => [(one, other), (other, one)]
+                .into_iter()
+                .for_each(|(at, with)| cx.request(NodeId(at), Request::Reset(with))),
             ArenaAction::PowerLoss(_) | ArenaAction::Other => {}
         }
     }
@@ -245,7 +292,8 @@ impl Operator {
     fn inject(&mut self, cx: &mut Context<'_, Programs>, action: SystemAction<'_>) {
         match action {
             SystemAction::WallClockJump { node, by_ns } => {
-                let by_ns = by_ns.cast_signed() * if mix(cx.plan.seed, node, by_ns, 0, 1).is_multiple_of(2) { 1 } else { -1 };
+                let by_ns = by_ns.cast_signed()
+                    * if mix(cx.plan.seed, node, by_ns, 0, 1).is_multiple_of(2) { 1 } else { -1 };
                 self.jumps_ns.entry(node).and_modify(|sum| *sum += by_ns);
                 cx.request(NodeId(node), Request::StepClock(by_ns));
             }
@@ -264,11 +312,23 @@ impl Operator {
         let what = match [true, false].map(|reads| judge.history.is_served(reads, self.healed_ns)) {
             [_, Some(false)] => "no write that began after the healing has succeeded",
             [Some(false), _] => "no read that began after the healing has succeeded",
-            [None, None] if judge.history.is_empty() && self.programs.spec.options.model.is_some() => {
-                &format!("no program has ever printed an operation, such as {}", super::history::EXAMPLE)
+            [None, None]
+                if judge.history.is_empty() && self.programs.spec.options.model.is_some() =>
+            {
+                &format!(
+                    "no program has ever printed an operation, such as {}",
+                    super::history::EXAMPLE
+                )
             }
-            [None, None] if !judge.reports_progress && judge.clients.keeps_talking(TALKING_NS, self.healed_ns) => return None,
-            [None, None] if judge.expects_progress && judge.progress_ns <= self.healed_ns => "no program has made progress",
+            [None, None]
+                if !judge.reports_progress
+                    && judge.clients.keeps_talking(TALKING_NS, self.healed_ns) =>
+            {
+                return None;
+            }
+            [None, None] if judge.expects_progress && judge.progress_ns <= self.healed_ns => {
+                "no program has made progress"
+            }
             _ => return None,
         };
         Some(what.to_owned())
@@ -278,19 +338,34 @@ impl Operator {
     fn idle_client(&self, judge: &Judge) -> Option<(u8, String)> {
         let commands = &self.programs.spec.options.client;
         if !commands.is_empty() && !judge.clients.has_answer {
-            return Some((1, format!("{NO_ANSWER}; expected data from a node, or `squall: progress` of a client")));
+            return Some((
+                1,
+                format!(
+                    "{NO_ANSWER}; expected data from a node, or `squall: progress` of a client"
+                ),
+            ));
         }
         let (number, (_, command)) = (1..=self.clients)
             .zip(commands.iter().enumerate())
             .find(|(_, (at, _))| !judge.clients.has_worked(*at, commands.len()))?;
-        Some((number, format!("the client `{command}` never worked; expected an `ok`, `squall: progress` or the exit code 0")))
+        Some((
+            number,
+            format!(
+                "the client `{command}` never worked; expected an `ok`, `squall: progress` or the \
+                 exit code 0"
+            ),
+        ))
     }
 
-    /// Returns whether the run may end. A slow client gets more time, and a smoke run fails if that was not enough.
+    /// Returns whether the run may end. A slow client gets more time, and a smoke run fails if that
+    /// was not enough.
     fn may_end(&self, cx: &mut Context<'_, Programs>, is_overdue: bool) -> bool {
         match self.idle_client(cx.judge) {
             Some((client, what)) if is_overdue && cx.plan.scenario.starts_with(SMOKE) => {
-                cx.fail(IDLE_CLIENT, no_progress(cx.judge, &what, cx.judge.clients.last_failure(client)));
+                cx.fail(
+                    IDLE_CLIENT,
+                    no_progress(cx.judge, &what, cx.judge.clients.last_failure(client)),
+                );
                 true
             }
             Some(_) => is_overdue,
@@ -301,16 +376,21 @@ impl Operator {
 
 /// A lack of progress, with all that may explain it.
 fn no_progress(judge: &Judge, what: &str, failure: Option<&LastWords>) -> Box<Violation> {
-    let listeners = match Vec::from_iter(judge.listeners.iter().map(ToString::to_string)).join(", ") {
+    let listeners = match Vec::from_iter(judge.listeners.iter().map(ToString::to_string)).join(", ")
+    {
         none if none.is_empty() => "no node has listened on any address".to_owned(),
         local if judge.listeners.iter().all(|it| *it.ip() == Ipv4Addr::LOCALHOST) => {
-            format!("the nodes have listened on {local}, which no other machine reaches; expected {{ip}} or 0.0.0.0")
+            format!(
+                "the nodes have listened on {local}, which no other machine reaches; expected \
+                 {{ip}} or 0.0.0.0"
+            )
         }
         all => format!("the nodes have listened on {all}"),
     };
     let (end, lines) = failure.cloned().unzip();
     let message = Vec::from_iter([what.to_owned(), listeners].into_iter().chain(end)).join("\n  ");
-    Violation::new(Property::Liveness, message).because(judge.last_lines().into_iter().chain(lines.unwrap_or_default()))
+    Violation::new(Property::Liveness, message)
+        .because(judge.last_lines().into_iter().chain(lines.unwrap_or_default()))
 }
 
 impl Hooks<Programs> for Operator {
@@ -320,17 +400,24 @@ impl Hooks<Programs> for Operator {
 
     fn notice(&mut self, cx: &mut Context<'_, Programs>, notice: Notice<'_, Programs>) {
         match notice {
-            Notice::Began => (1..=self.clients).for_each(|number| cx.wake(CLIENT_DELAY_NS, START_CLIENT, number.into())),
+            Notice::Began => (1..=self.clients)
+                .for_each(|number| cx.wake(CLIENT_DELAY_NS, START_CLIENT, number.into())),
             Notice::Alarm(_, number) => self.start_client(cx, number.to_le_bytes()[0]),
             Notice::Starts(node) if cx.is_down(node) => self.prepare_server(cx, node),
             Notice::ArenaActs(action) => Self::end_connections(cx, action),
             Notice::Inject(action) => self.inject(cx, action),
             Notice::Heals => self.healed_ns = cx.now_ns(),
             Notice::Stepped => {
-                std::mem::take(&mut cx.judge.refusals).into_iter().for_each(|(from, to, reset)| cx.send_for(from, to, reset));
+                std::mem::take(&mut cx.judge.refusals)
+                    .into_iter()
+                    .for_each(|(from, to, reset)| cx.send_for(from, to, reset));
                 for (number, failures) in std::mem::take(&mut cx.judge.ended_clients) {
                     // A client that can never work would else start hundreds of times.
-                    cx.wake(cx.now_ns() + (CLIENT_DELAY_NS << (failures.clamp(4, 9) - 4)), START_CLIENT, number.into());
+                    cx.wake(
+                        cx.now_ns() + (CLIENT_DELAY_NS << (failures.clamp(4, 9) - 4)),
+                        START_CLIENT,
+                        number.into(),
+                    );
                 }
             }
             _ => {}
@@ -358,13 +445,21 @@ impl Hooks<Programs> for Operator {
     }
 
     fn standing(&mut self, cx: &mut Context<'_, Programs>) -> Standing {
-        let bound_ns = cx.plan.settle_election_timeouts.saturating_mul(cx.plan.engine.election_timeout.high.0).max(SETTLE_NS_MIN);
+        let bound_ns = cx
+            .plan
+            .settle_election_timeouts
+            .saturating_mul(cx.plan.engine.election_timeout.high.0)
+            .max(SETTLE_NS_MIN);
         cx.judge.clients.look(cx.now_ns());
         let (missing, waited_ns) = (self.missing(cx.judge), cx.now_ns() - self.healed_ns);
         self.served_ns = self.served_ns.or(Some(cx.now_ns())).filter(|_| missing.is_none());
-        // A client without a timeout waits for ever for a machine that has lost power. That is no fault of the server.
+        // A client without a timeout waits for ever for a machine that has lost power. That is no
+        // fault of the server.
         let is_waiting = missing.is_some() || self.idle_client(cx.judge).is_some();
-        if is_waiting && waited_ns >= bound_ns / 3 && !std::mem::replace(&mut self.has_fresh_clients, true) {
+        if is_waiting
+            && waited_ns >= bound_ns / 3
+            && !std::mem::replace(&mut self.has_fresh_clients, true)
+        {
             (1..=self.clients).for_each(|number| self.start_client(cx, number));
         }
         let violation = |what| {
@@ -374,7 +469,11 @@ impl Hooks<Programs> for Operator {
                 cx.judge.last_failure.as_ref(),
             )
         };
-        Standing { verdict: missing.map(violation).map_or(Ok(()), Err), unmet: None, is_overdue: waited_ns >= bound_ns }
+        Standing {
+            verdict: missing.map(violation).map_or(Ok(()), Err),
+            unmet: None,
+            is_overdue: waited_ns >= bound_ns,
+        }
     }
 }
 
@@ -383,7 +482,12 @@ impl Hooks<Programs> for Operator {
 pub(super) struct NoCaller;
 
 impl Caller<Programs> for NoCaller {
-    fn begin(&mut self, _: Turn<'_>, _: &Operation, _: &mut ClientContext<'_, Programs>) -> Begin<Programs> {
+    fn begin(
+        &mut self,
+        _: Turn<'_>,
+        _: &Operation,
+        _: &mut ClientContext<'_, Programs>,
+    ) -> Begin<Programs> {
         unreachable!("the run has no clients of its own")
     }
 

@@ -32,18 +32,26 @@ struct Target {
 
 /// Checks the options. The scenarios of this process then take the words of programs.
 pub(crate) fn system(options: Options) -> Result<Box<dyn AnySystem>, String> {
-    let templates = |lines: &[String]| lines.iter().map(|line| Template::new(line, &options)).collect::<Result<Vec<_>, _>>();
+    let templates = |lines: &[String]| {
+        lines.iter().map(|line| Template::new(line, &options)).collect::<Result<Vec<_>, _>>()
+    };
     let (servers, clients) = (templates(&options.node)?, templates(&options.client)?);
     let nodes = match (&servers[..], options.nodes) {
         ([], _) => return Err("found no program for the nodes, expected at least one".to_owned()),
         ([only], nodes) => nodes.or((!only.knows_other_nodes()).then_some(1)),
         (each, Some(nodes)) if nodes != each.len() as u64 => {
-            return Err(format!("found {} commands for {nodes} nodes, expected one, or one for each", each.len()));
+            return Err(format!(
+                "found {} commands for {nodes} nodes, expected one, or one for each",
+                each.len()
+            ));
         }
         (each, _) => Some(each.len() as u64),
     };
     Vocabulary { kinds: &[], marks: &[], events: &[], has_programs: true }.install();
-    Ok(Box::new(Target { spec: Arc::new(Spec { disk: first_disk(&options)?, options, servers, clients }), nodes }))
+    Ok(Box::new(Target {
+        spec: Arc::new(Spec { disk: first_disk(&options)?, options, servers, clients }),
+        nodes,
+    }))
 }
 
 impl Target {
@@ -52,24 +60,38 @@ impl Target {
     }
 }
 
-/// Ends this process if the programs cannot be judged. Other seeds would only say the same, and some would take long to.
+/// Ends this process if the programs cannot be judged. Other seeds would only say the same, and
+/// some would take long to.
 fn leave_if_refused(programs: &Programs, plan: &Plan) {
     static FIRST: Mutex<()> = Mutex::new(());
     let Some((code, why)) = programs.notes().refusal.take() else { return };
     let _first = FIRST.lock();
     let what = if code == crate::cli::UNSUPPORTED { "not supported: " } else { "" };
-    terminal::err(format_args!("\n{what}{why}\n  in {} seed {}\n", shell::quoted(&plan.scenario), plan.seed));
+    terminal::err(format_args!(
+        "\n{what}{why}\n  in {} seed {}\n",
+        shell::quoted(&plan.scenario),
+        plan.seed
+    ));
     crate::cli::leave(code, &why)
 }
 
 impl AnySystem for Target {
-    fn split(&self, source: &Source, is_bundled: bool) -> Result<(String, ScenarioExtras), ScenarioError> {
+    fn split(
+        &self,
+        source: &Source,
+        is_bundled: bool,
+    ) -> Result<(String, ScenarioExtras), ScenarioError> {
         let whole = without_bom(&source.text);
-        let (text, mut extras, mut taken) = (Text::new(whole), ScenarioExtras::default(), Vec::new());
+        let (text, mut extras, mut taken) =
+            (Text::new(whole), ScenarioExtras::default(), Vec::new());
         if is_bundled {
             // These are tuned to our engine.
-            taken.extend(["sometimes", "never", "expect"].into_iter().filter_map(|name| text.field(name)));
-        } else if let Some(field) = text.field("sometimes").filter(|field| text.punct(field.start + 2) == Some('[')) {
+            taken.extend(
+                ["sometimes", "never", "expect"].into_iter().filter_map(|name| text.field(name)),
+            );
+        } else if let Some(field) =
+            text.field("sometimes").filter(|field| text.punct(field.start + 2) == Some('['))
+        {
             for item in text.items(field.start + 2).into_iter().filter(|item| item.len() == 1) {
                 let said = text.says(text.tokens()[item.start]);
                 if let (Ok(name), Err(_)) = (ron::from_str(said), ron::from_str::<Mark>(said)) {
@@ -78,24 +100,30 @@ impl AnySystem for Target {
                 }
             }
         }
-        let rest = blanked(whole, &Vec::from_iter(taken.into_iter().map(|part| text.with_comma(part))));
+        let rest =
+            blanked(whole, &Vec::from_iter(taken.into_iter().map(|part| text.with_comma(part))));
         Ok((if is_bundled { rest.replace("outside_atlas: true,", "") } else { rest }, extras))
     }
 
     fn plan(&self, named: &Named, _: &ScenarioExtras, seed: u64) -> Plan {
         let mut plan = Plan::draw(&named.name, &named.scenario, seed);
         plan.clients.iter_mut().for_each(|client| client.operations.clear());
-        let clients = if self.spec.clients.is_empty() { Some(0) } else { self.spec.options.clients };
+        let clients =
+            if self.spec.clients.is_empty() { Some(0) } else { self.spec.options.clients };
         if let Some((count, first)) = clients.zip(plan.clients.first().cloned()) {
             plan.clients = (1..=count).map(|id| Client { id, ..first.clone() }).collect();
         }
         if let Some(nodes) = self.nodes {
-            (nodes + 1..=plan.nodes).rev().for_each(|node| crate::shrink::removals::remove_node(&mut plan, node));
+            (nodes + 1..=plan.nodes)
+                .rev()
+                .for_each(|node| crate::shrink::removals::remove_node(&mut plan, node));
             (plan.nodes, plan.priorities) = (nodes, Vec::new());
             // A cut between two nodes, for example, has no place in a cluster of one.
             let (mut faults, bare) = (std::mem::take(&mut plan.faults), plan.clone());
             if (Plan { faults: faults.clone(), ..bare.clone() }).validate().is_err() {
-                faults.retain(|fault| Plan { faults: vec![fault.clone()], ..bare.clone() }.validate().is_ok());
+                faults.retain(|fault| {
+                    Plan { faults: vec![fault.clone()], ..bare.clone() }.validate().is_ok()
+                });
             }
             plan.faults = faults;
         }
@@ -118,7 +146,9 @@ impl AnySystem for Target {
 
     fn properties(&self, _: ArenaKind) -> (Vec<Property>, Vec<Property>) {
         let mut properties = SystemKind::Programs.row().properties;
-        properties.retain(|property| self.spec.options.model.is_some() || *property != Property::Linearizability);
+        properties.retain(|property| {
+            self.spec.options.model.is_some() || *property != Property::Linearizability
+        });
         (properties, Vec::new())
     }
 
@@ -126,12 +156,21 @@ impl AnySystem for Target {
         true
     }
 
-    fn judge_with_account(&self, plan: Arc<Plan>, how: How, failed: &dyn Fn(&Ran)) -> Result<Accounted, SettingsError> {
+    fn judge_with_account(
+        &self,
+        plan: Arc<Plan>,
+        how: How,
+        failed: &dyn Fn(&Ran),
+    ) -> Result<Accounted, SettingsError> {
         let programs = self.programs();
-        let (ran, account) = programs.judge_with_account(Arc::clone(&plan), How { apart: false, ..how }, &|ran| {
-            leave_if_refused(&programs, &plan);
-            failed(ran);
-        })?;
+        let (ran, account) = programs.judge_with_account(
+            Arc::clone(&plan),
+            How { apart: false, ..how },
+            &|ran| {
+                leave_if_refused(&programs, &plan);
+                failed(ran);
+            },
+        )?;
         leave_if_refused(&programs, &plan);
         Ok((Ran { own_marks: std::mem::take(&mut programs.notes().marks), ..ran }, account))
     }
@@ -151,7 +190,13 @@ impl AnySystem for Target {
         self.programs().follow(plan, How { apart: false, ..how }, steering, follower)
     }
 
-    fn walk(&self, plan: &Arc<Plan>, how: How, part: Part, told: &mut dyn FnMut(u64, &Walk)) -> Result<Walk, SettingsError> {
+    fn walk(
+        &self,
+        plan: &Arc<Plan>,
+        how: How,
+        part: Part,
+        told: &mut dyn FnMut(u64, &Walk),
+    ) -> Result<Walk, SettingsError> {
         let programs = self.programs();
         let walk = programs.walk(plan, how, part, &mut |at_ns, walk| {
             leave_if_refused(&programs, plan);
@@ -161,9 +206,18 @@ impl AnySystem for Target {
         walk
     }
 
-    fn stop_before(&self, plan: &Arc<Plan>, event: u64, wait: fn(&[(String, i32)])) -> Result<(), String> {
+    fn stop_before(
+        &self,
+        plan: &Arc<Plan>,
+        event: u64,
+        wait: fn(&[(String, i32)]),
+    ) -> Result<(), String> {
         let run_until = |steps: u64| {
-            let (mut run, mut taken) = (start(plan, &self.programs(), How::default(), &mut ()).map_err(|it| it.to_string())?, 0);
+            let (mut run, mut taken) = (
+                start(plan, &self.programs(), How::default(), &mut ())
+                    .map_err(|it| it.to_string())?,
+                0,
+            );
             while taken < steps && run.arena().events() < event && !run.is_over() {
                 run.step(&mut ());
                 taken += 1;
@@ -172,13 +226,19 @@ impl AnySystem for Target {
         };
         let (run, steps) = run_until(u64::MAX)?;
         if run.arena().events() < event {
-            return Err(format!("found event {event}, expected at most {}, with which the run ends", run.arena().events()));
+            return Err(format!(
+                "found event {event}, expected at most {}, with which the run ends",
+                run.arena().events()
+            ));
         }
         drop(run);
         let (run, _) = run_until(steps.saturating_sub(1))?;
         let mut stopped = Vec::new();
-        for (node, machine) in run.arena().nodes().filter_map(|node| Some((node, run.arena().process(node)?))) {
-            let name = |client| if client == 0 { format!("n{node}") } else { format!("client {client}") };
+        for (node, machine) in
+            run.arena().nodes().filter_map(|node| Some((node, run.arena().process(node)?)))
+        {
+            let name =
+                |client| if client == 0 { format!("n{node}") } else { format!("client {client}") };
             stopped.extend(machine.release().into_iter().map(|(client, pid)| (name(client), pid)));
         }
         wait(&stopped);

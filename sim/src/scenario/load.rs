@@ -7,7 +7,8 @@ use std::path::Path;
 pub use super::Source;
 use super::error::{self, ScenarioError};
 
-/// The name and text of every scenario under `sim/scenarios`, sorted by name. `build.rs` embeds them.
+/// The name and text of every scenario under `sim/scenarios`, sorted by name. `build.rs` embeds
+/// them.
 pub const BUNDLED: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/bundled.rs"));
 
 /// The greatest depth of folders. A deeper one is probably a loop of links.
@@ -29,12 +30,12 @@ fn embedded(name: &str, text: &str) -> Source {
     Source { name: name.into(), file: format!("sim/scenarios/{name}.ron"), text: text.into() }
 }
 
-/// The scenarios of an argument: a bundled name, a file or a folder. A folder stands for all `.ron` files in it and in its
-/// subfolders.
+/// The scenarios of an argument: a bundled name, a file or a folder. A folder stands for all `.ron`
+/// files in it and in its subfolders.
 ///
 /// # Errors
-/// If nothing has this name, if the folder has no scenarios, or if a file is not text. Parsing is left to
-/// [`Source::scenario`].
+/// If nothing has this name, if the folder has no scenarios, or if a file is not text. Parsing is
+/// left to [`Source::scenario`].
 ///
 /// ```
 /// use squall_sim::scenario::load;
@@ -58,7 +59,8 @@ pub fn load(argument: &str) -> Result<Vec<Source>, ScenarioError> {
         true => format!("; did you mean \"{file}\"?"),
         false => error::suggest(argument, BUNDLED.iter().map(|(name, _)| *name)),
     };
-    let expected = format!("a bundled scenario (see `squall scenario list`), a file or a folder{hint}");
+    let expected =
+        format!("a bundled scenario (see `squall scenario list`), a file or a folder{hint}");
     Err(ScenarioError::of_file(argument, "nothing of this name", expected))
 }
 
@@ -89,13 +91,26 @@ fn folder(root: &Path) -> Result<Vec<Source>, ScenarioError> {
     Ok(sources)
 }
 
-fn walk(folder: &Path, prefix: &str, depth: usize, sources: &mut Vec<Source>) -> Result<(), ScenarioError> {
+fn walk(
+    folder: &Path,
+    prefix: &str,
+    depth: usize,
+    sources: &mut Vec<Source>,
+) -> Result<(), ScenarioError> {
     let shown = folder.display().to_string();
     let unreadable = |error: std::io::Error| {
-        ScenarioError::of_file(&*shown, format!("an error when reading it ({error})"), "a readable folder")
+        ScenarioError::of_file(
+            &*shown,
+            format!("an error when reading it ({error})"),
+            "a readable folder",
+        )
     };
     if depth > DEPTH_MAX {
-        return Err(ScenarioError::of_file(&*shown, "folders too deep", format!("at most {DEPTH_MAX} levels")));
+        return Err(ScenarioError::of_file(
+            &*shown,
+            "folders too deep",
+            format!("at most {DEPTH_MAX} levels"),
+        ));
     }
     for entry in std::fs::read_dir(folder).map_err(unreadable)? {
         let path = entry.map_err(unreadable)?.path();

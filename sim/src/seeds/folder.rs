@@ -18,7 +18,8 @@ pub fn check(folder: &Path) -> io::Result<()> {
     written
 }
 
-/// Writes a file under another name first, and renames it then. A reader of the folder sees the whole text or none of it.
+/// Writes a file under another name first, and renames it then. A reader of the folder sees the
+/// whole text or none of it.
 ///
 /// # Errors
 /// If the file cannot be written. An earlier file of this name then stays.

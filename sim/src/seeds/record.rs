@@ -24,7 +24,8 @@ use crate::scenario::error::{parse_own, read_file, without_bom};
 use crate::scenario::text::{Text, blanked};
 use crate::scenario::{Invalid, Mark, Path as FieldPath, ScenarioError};
 
-/// The format that this build writes. It leaves out all that is calm or empty, which format 1 spells out.
+/// The format that this build writes. It leaves out all that is calm or empty, which format 1
+/// spells out.
 pub const FORMAT: u32 = 2;
 
 /// The field of a file that names a user's system. It is no field of [`Record`], which cannot grow.
@@ -63,10 +64,11 @@ pub struct Record {
     pub trace_hash: String,
     /// The fingerprint of the sources that ran it.
     pub fingerprint: String,
-    /// The hash of the recorded plan. A plan with another hash was edited. The hash is replaced when a file of
-    /// an earlier release is read.
+    /// The hash of the recorded plan. A plan with another hash was edited. The hash is replaced
+    /// when a file of an earlier release is read.
     pub plan_hash: String,
-    /// Marks that the scenario asks for and that were reached. Without them a replay is another run.
+    /// Marks that the scenario asks for and that were reached. Without them a replay is another
+    /// run.
     pub marks: Vec<Mark>,
     /// Tape lines beyond the limit.
     #[serde(default)]
@@ -104,9 +106,23 @@ struct ShortRecord {
 
 impl ShortRecord {
     fn into_record(self) -> Result<Record, Invalid> {
-        let Self { format, status, arena, bug, property, message, trace_hash, fingerprint, marks, tape_dropped, tape, .. } = self;
+        let Self {
+            format,
+            status,
+            arena,
+            bug,
+            property,
+            message,
+            trace_hash,
+            fingerprint,
+            marks,
+            tape_dropped,
+            tape,
+            ..
+        } = self;
         let plan = self.plan.into_plan().map_err(|invalid| invalid.within("plan"))?;
-        let is_as_recorded = self.plan_hash == hex(written::by_blocks(plan.to_short_ron().as_bytes()));
+        let is_as_recorded =
+            self.plan_hash == hex(written::by_blocks(plan.to_short_ron().as_bytes()));
         let plan_hash = if is_as_recorded { hex(plan.content_hash()) } else { self.plan_hash };
         Ok(Record {
             format,
@@ -132,12 +148,21 @@ struct FormatOnly {
 }
 
 /// Refuses a file of a newer build. Its other fields may be unknown here, so this comes first.
-pub(crate) fn check_format(file: &str, text: &str, newest: u32, what: &str) -> Result<(), ScenarioError> {
+pub(crate) fn check_format(
+    file: &str,
+    text: &str,
+    newest: u32,
+    what: &str,
+) -> Result<(), ScenarioError> {
     match ron::from_str(without_bom(text)) {
         Ok(FormatOnly { format }) if !(1..=newest).contains(&format) => {
             let path = FieldPath::new().field("format");
             let expected = format!("a format from 1 to {newest}: {what} is of a newer build");
-            Err(ScenarioError::locate(file, text, &Invalid { path, found: format.to_string(), expected }))
+            Err(ScenarioError::locate(
+                file,
+                text,
+                &Invalid { path, found: format.to_string(), expected },
+            ))
         }
         _ => Ok(()),
     }
@@ -150,7 +175,11 @@ impl Record {
         let failure = judged.failure.as_ref()?;
         let plan = Plan::clone(&judged.plan);
         let reached = judged.outcome.as_ref().map(|outcome| &outcome.marks);
-        let marks = plan.sometimes.iter().copied().filter(|mark| reached.is_some_and(|marks| marks.contains_key(mark)));
+        let marks = plan
+            .sometimes
+            .iter()
+            .copied()
+            .filter(|mark| reached.is_some_and(|marks| marks.contains_key(mark)));
         Some(Self {
             format: FORMAT,
             status: if bug.is_some() { Status::Fixed } else { Status::New },
@@ -198,13 +227,19 @@ impl Record {
     /// As [`Self::read`], from text; `file` is its name in errors.
     ///
     /// # Errors
-    /// If the text is invalid, or is a record of a user's system. The error names the mistake, its place and the expected value.
+    /// If the text is invalid, or is a record of a user's system. The error names the mistake, its
+    /// place and the expected value.
     pub fn parse(file: &str, text: &str) -> Result<Self, ScenarioError> {
         Self::parse_of(None, file, text)
     }
 
-    /// As [`Self::parse`], for a record of a user's system. `None` stands for the bundled key-value store.
-    pub(crate) fn parse_of(system: Option<&str>, file: &str, text: &str) -> Result<Self, ScenarioError> {
+    /// As [`Self::parse`], for a record of a user's system. `None` stands for the bundled key-value
+    /// store.
+    pub(crate) fn parse_of(
+        system: Option<&str>,
+        file: &str,
+        text: &str,
+    ) -> Result<Self, ScenarioError> {
         let (named, rest) = split_system(text).unzip();
         let (rest, scanned) = (rest.as_deref().unwrap_or(text), Text::new(without_bom(text)));
         let locate = |invalid| ScenarioError::locate(file, text, &invalid);
@@ -217,18 +252,26 @@ impl Record {
         }
         let mut record: Self = match format {
             Some(1) => parse_own(file, rest, "a seed record")?,
-            _ => parse_own::<ShortRecord>(file, rest, "a seed record")?.into_record().map_err(locate)?,
+            _ => parse_own::<ShortRecord>(file, rest, "a seed record")?
+                .into_record()
+                .map_err(locate)?,
         };
         if named.as_deref() != system {
-            let say =
-                |system: Option<&str>| system.map_or("Squall's key-value store".to_owned(), |name| format!("the system {name}"));
+            let say = |system: Option<&str>| {
+                system.map_or("Squall's key-value store".to_owned(), |name| {
+                    format!("the system {name}")
+                })
+            };
             let found = format!("a record of {}", say(named.as_deref()));
-            let expected = format!("one of {}; only the program that wrote it can run it", say(system));
+            let expected =
+                format!("one of {}; only the program that wrote it can run it", say(system));
             return Err(ScenarioError::of_file(file, found, expected));
         }
         record.validate(system.is_some()).map_err(locate)?;
         let recorded = u64::from_str_radix(&record.plan_hash, 16).unwrap_or_default();
-        if record.format == 1 && written::has_hash(&scanned, &FieldPath::new().field("plan"), recorded) {
+        if record.format == 1
+            && written::has_hash(&scanned, &FieldPath::new().field("plan"), recorded)
+        {
             // The plan is the same, but an earlier release wrote it in other words.
             record.plan_hash = hex(record.plan.content_hash());
         }
@@ -245,7 +288,11 @@ impl Record {
             return invalid("arena", &self.arena, &names.join(" or "));
         }
         if squall_checkers::violation::Property::from_name(&self.property).is_none() {
-            return invalid("property", &self.property, "the name of a property (the guide lists them)");
+            return invalid(
+                "property",
+                &self.property,
+                "the name of a property (the guide lists them)",
+            );
         }
         for (name, value) in [("trace_hash", &self.trace_hash), ("plan_hash", &self.plan_hash)] {
             if u64::from_str_radix(value, 16).is_err() || value.len() != 16 {
@@ -255,7 +302,8 @@ impl Record {
         let mut plan = Cow::Borrowed(&self.plan);
         if has_own_commands {
             // The length of such a command's text says nothing about the length of its entry.
-            let operations = plan.to_mut().clients.iter_mut().flat_map(|client| &mut client.operations);
+            let operations =
+                plan.to_mut().clients.iter_mut().flat_map(|client| &mut client.operations);
             operations.for_each(|operation| operation.op = Op::Delete);
         }
         plan.validate().map_err(|invalid| invalid.within("plan"))
@@ -270,7 +318,9 @@ impl Record {
     /// As [`Self::to_ron`], with the name of a user's system, and more lines of comments.
     pub(crate) fn to_ron_of(&self, system: Option<&str>, comments: &[String]) -> String {
         let title = format!("{}: {}", self.property, self.message.replace(['\n', '\r'], " "));
-        let mut out = String::from_iter([&title].into_iter().chain(comments).map(|line| format!("// {}\n", printable(line))));
+        let mut out = String::from_iter(
+            [&title].into_iter().chain(comments).map(|line| format!("// {}\n", printable(line))),
+        );
         out.push_str("(\n");
         field(&mut out, "format", &self.format);
         if let Some(system) = system {
@@ -286,7 +336,11 @@ impl Record {
         field(&mut out, "trace_hash", &self.trace_hash);
         field(&mut out, "fingerprint", &self.fingerprint);
         let plan = if self.format == 1 { self.plan.to_ron() } else { self.plan.to_short_ron() };
-        let plan_hash = if self.is_edited() { self.plan_hash.clone() } else { hex(written::by_blocks(plan.as_bytes())) };
+        let plan_hash = if self.is_edited() {
+            self.plan_hash.clone()
+        } else {
+            hex(written::by_blocks(plan.as_bytes()))
+        };
         field(&mut out, "plan_hash", &plan_hash);
         if self.format == 1 || !self.marks.is_empty() {
             field(&mut out, "marks", &self.marks);
@@ -309,12 +363,14 @@ impl Record {
             fold.bytes(self.arena.as_bytes());
         }
         let about = self.bug.as_deref().unwrap_or(&self.plan.scenario).to_lowercase();
-        let slug: String = about.chars().map(|c| if c.is_ascii_alphanumeric() { c } else { '-' }).collect();
+        let slug: String =
+            about.chars().map(|c| if c.is_ascii_alphanumeric() { c } else { '-' }).collect();
         format!("{slug}-{:08x}.ron", fold.value() >> 32)
     }
 
-    /// Writes the record into a folder, which is made if it does not exist. An existing record stays unchanged, with
-    /// everything that a person wrote into it. If that has changed its plan, this record gets a name with a number.
+    /// Writes the record into a folder, which is made if it does not exist. An existing record
+    /// stays unchanged, with everything that a person wrote into it. If that has changed its plan,
+    /// this record gets a name with a number.
     ///
     /// # Errors
     /// If the folder or the file cannot be written.
@@ -322,8 +378,8 @@ impl Record {
         self.write_of(None, folder, &|_| true)
     }
 
-    /// As [`Self::write`], with the name of a user's system. An existing record of this name may have been shrunk, so
-    /// `stands_for_it` decides whether that one is enough.
+    /// As [`Self::write`], with the name of a user's system. An existing record of this name may
+    /// have been shrunk, so `stands_for_it` decides whether that one is enough.
     pub(crate) fn write_of(
         &self,
         system: Option<&str>,
@@ -349,10 +405,12 @@ impl Record {
     }
 }
 
-/// Tells a record from a scenario, by a field that no scenario has. So a record that was cut short is still a record.
+/// Tells a record from a scenario, by a field that no scenario has. So a record that was cut short
+/// is still a record.
 #[cfg(feature = "cli")]
 pub(crate) fn is_record(text: &str) -> bool {
-    text.lines().any(|line| line.trim_start_matches(['\u{feff}', '(', ' ', '\t']).starts_with("format:"))
+    text.lines()
+        .any(|line| line.trim_start_matches(['\u{feff}', '(', ' ', '\t']).starts_with("format:"))
 }
 
 /// The name of the user's system that a record's text names, and the text without that field.

@@ -20,7 +20,8 @@ pub struct Replayed {
     pub edited: bool,
     /// True if the trace hash is the recorded one. `None` if it cannot be compared.
     pub same_hash: Option<bool>,
-    /// Marks that the recorded run reached and this one did not. The record then no longer shows the same thing.
+    /// Marks that the recorded run reached and this one did not. The record then no longer shows
+    /// the same thing.
     pub stale: Vec<Mark>,
     /// The mutant that was active.
     pub bug: Option<String>,
@@ -35,10 +36,18 @@ pub fn replay(record: &Record) -> Result<Replayed, SettingsError> {
 }
 
 /// As [`replay`], with any system.
-pub(crate) fn replay_on(system: &dyn AnySystem, record: &Record) -> Result<Replayed, SettingsError> {
+pub(crate) fn replay_on(
+    system: &dyn AnySystem,
+    record: &Record,
+) -> Result<Replayed, SettingsError> {
     let judged = system.judge(Arc::new(record.plan.clone()), how_of(record), &|_| ())?.judged;
     let reached = judged.outcome.as_ref().map(|outcome| &outcome.marks);
-    let stale = record.marks.iter().copied().filter(|mark| !reached.is_some_and(|marks| marks.contains_key(mark))).collect();
+    let stale = record
+        .marks
+        .iter()
+        .copied()
+        .filter(|mark| !reached.is_some_and(|marks| marks.contains_key(mark)))
+        .collect();
     let comparable = record.hash_is_comparable() && bug_is_active(record);
     let hash = judged.outcome.as_ref().map(|outcome| hex(outcome.hash));
     let same_hash = hash.filter(|_| comparable).map(|hash| hash == record.trace_hash);
@@ -71,7 +80,8 @@ pub fn check(record: &Record) -> Result<(), String> {
     compare(record, &replay(record).map_err(cannot_run)?)
 }
 
-/// As [`check`]. If the trace has changed, other seeds look for the failure for so many events. Returns the number of these seeds.
+/// As [`check`]. If the trace has changed, other seeds look for the failure for so many events.
+/// Returns the number of these seeds.
 ///
 /// # Errors
 /// The action that a person must take. A failure that is back is recorded in the folder `out`.
@@ -79,7 +89,8 @@ pub fn guard(record: &Record, events: u64, out: &Path) -> Result<u64, String> {
     let mut replayed = replay(record).map_err(cannot_run)?;
     // The search for a failure that is there ends early, so it can afford a higher limit.
     let events = if must_fail(record) { events.saturating_mul(50) } else { events };
-    let Retried { tries, failed, has_marks } = retry(key_value(), record, &replayed.judged, events).map_err(cannot_run)?;
+    let Retried { tries, failed, has_marks } =
+        retry(key_value(), record, &replayed.judged, events).map_err(cannot_run)?;
     if has_marks {
         replayed.stale.clear();
     }
@@ -89,7 +100,11 @@ pub fn guard(record: &Record, events: u64, out: &Path) -> Result<u64, String> {
         Some(new) => {
             let path = new.write(out).map_err(|error| format!("{}: {error}", out.display()))?;
             let again = format!("cargo run -- replay {path:?}");
-            Err(format!("its trace has changed, and try {tries} with another seed fails: {}\n  again: {again}", new.message))
+            Err(format!(
+                "its trace has changed, and try {tries} with another seed fails: {}\n  again: \
+                 {again}",
+                new.message
+            ))
         }
     }
 }
@@ -109,15 +124,28 @@ fn compare(record: &Record, replayed: &Replayed) -> Result<(), String> {
     if let Some(wanted) = wanted
         && found != wanted
     {
-        let say =
-            |property: Option<&str>| property.map_or("a run that passes".to_owned(), |name| format!("a violation of {name}"));
-        return Err(format!("found {}, expected {} ({:?})", say(found), say(wanted), record.status));
+        let say = |property: Option<&str>| {
+            property.map_or("a run that passes".to_owned(), |name| format!("a violation of {name}"))
+        };
+        return Err(format!(
+            "found {}, expected {} ({:?})",
+            say(found),
+            say(wanted),
+            record.status
+        ));
     }
     if wanted.is_none() {
-        return Err(format!("is new ({}): look at it, then set its status to Open(\"why\") or Fixed", record.message));
+        return Err(format!(
+            "is new ({}): look at it, then set its status to Open(\"why\") or Fixed",
+            record.message
+        ));
     }
     if replayed.same_hash == Some(false) {
-        return Err("found another trace hash than the recorded one, by the same sources: a run is not deterministic".to_owned());
+        return Err(
+            "found another trace hash than the recorded one, by the same sources: a run is not \
+             deterministic"
+                .to_owned(),
+        );
     }
     if !replayed.stale.is_empty() && record.bug.is_none() {
         let names: Vec<_> = replayed.stale.iter().map(|mark| mark.name()).collect();
@@ -126,7 +154,8 @@ fn compare(record: &Record, replayed: &Replayed) -> Result<(), String> {
     Ok(())
 }
 
-/// The demand of a record's status. `None` for a new record, otherwise the property that must be violated, if there is one.
+/// The demand of a record's status. `None` for a new record, otherwise the property that must be
+/// violated, if there is one.
 fn wanted(record: &Record) -> Option<Option<&str>> {
     match (&record.status, &record.bug) {
         (Status::New, _) => None,

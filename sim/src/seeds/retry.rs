@@ -1,8 +1,9 @@
 //! Looks for the failure of a record whose trace has changed.
 //!
-//! One more random number shifts all later events, so a record may pass although its bug is back. Other seeds are often not
-//! enough, because shrinking has fitted the plan's times to one seed. So most tries also loosen the plan. They are the same in each
-//! test run. Not here: the demands of a record's status ([`super::replay`]).
+//! One more random number shifts all later events, so a record may pass although its bug is back.
+//! Other seeds are often not enough, because shrinking has fitted the plan's times to one seed. So
+//! most tries also loosen the plan. They are the same in each test run. Not here: the demands of a
+//! record's status ([`super::replay`]).
 
 use std::sync::Arc;
 
@@ -34,24 +35,43 @@ pub(crate) struct Retried {
 }
 
 /// Tries a record's plan for about so many events, if its replay has passed with another trace.
-pub(crate) fn retry(system: &dyn AnySystem, record: &Record, replay: &Judged, events: u64) -> Result<Retried, SettingsError> {
-    let has_changed = replay.outcome.as_ref().is_some_and(|outcome| hex(outcome.hash) != record.trace_hash);
+pub(crate) fn retry(
+    system: &dyn AnySystem,
+    record: &Record,
+    replay: &Judged,
+    events: u64,
+) -> Result<Retried, SettingsError> {
+    let has_changed =
+        replay.outcome.as_ref().is_some_and(|outcome| hex(outcome.hash) != record.trace_hash);
     let how = How { twice: record.property == Property::Nondeterminism.name(), ..how_of(record) };
-    // A bug that is back may show in another way. But a known failure must stay the same, and a promise may depend on its seed.
+    // A bug that is back may show in another way. But a known failure must stay the same, and a
+    // promise may depend on its seed.
     let takes_any = !must_fail(record) && !has_promise(&record.plan);
-    let counts = |property: Property| property.name() == record.property || takes_any && property != Property::GaveUp;
+    let counts = |property: Property| {
+        property.name() == record.property || takes_any && property != Property::GaveUp
+    };
     // An event of a program costs far more.
     let events = if system.has_programs() { events / 5 } else { events };
     let (mut retried, mut spent) = (Retried::default(), 0);
-    let has_marks =
-        |run: &Judged| run.outcome.as_ref().is_some_and(|it| record.marks.iter().all(|mark| it.marks.contains_key(mark)));
-    let seeks_marks = |so_far: &Retried| events > 0 && so_far.tries < TRIES_FOR_MARKS && !so_far.has_marks && !has_marks(replay);
-    while has_changed && replay.failure.is_none() && (spent < events || seeks_marks(&retried)) && retried.failed.is_none() {
+    let has_marks = |run: &Judged| {
+        run.outcome
+            .as_ref()
+            .is_some_and(|it| record.marks.iter().all(|mark| it.marks.contains_key(mark)))
+    };
+    let seeks_marks = |so_far: &Retried| {
+        events > 0 && so_far.tries < TRIES_FOR_MARKS && !so_far.has_marks && !has_marks(replay)
+    };
+    while has_changed
+        && replay.failure.is_none()
+        && (spent < events || seeks_marks(&retried))
+        && retried.failed.is_none()
+    {
         retried.tries += 1;
         let plan = Arc::new(varied(&record.plan, retried.tries));
         let ran = system.judge(plan, how, &|_| ())?;
         let Judged { outcome, failure, .. } = &ran.judged;
-        spent += START_EVENTS + outcome.as_ref().or(replay.outcome.as_ref()).map_or(0, |outcome| outcome.events);
+        spent += START_EVENTS
+            + outcome.as_ref().or(replay.outcome.as_ref()).map_or(0, |outcome| outcome.events);
         retried.has_marks |= has_marks(&ran.judged);
         if failure.as_ref().is_some_and(|failure| counts(failure.property)) {
             retried.failed = Some(ran);
@@ -77,12 +97,17 @@ fn varied(recorded: &Plan, number: u64) -> Plan {
     }
     // A user's commands are longer as text than in the log, so they are not validated.
     let clients = std::mem::take(&mut plan.clients);
-    if plan.validate().is_ok() { Plan { clients, ..plan } } else { Plan { seed, ..recorded.clone() } }
+    if plan.validate().is_ok() {
+        Plan { clients, ..plan }
+    } else {
+        Plan { seed, ..recorded.clone() }
+    }
 }
 
 /// The earliest time at which a fault can begin.
 pub(crate) const fn start(fault: &mut Fault) -> &mut u64 {
-    let (When::At(start) | When::On { after: start, .. } | When::DiskOp { after: start, .. }) = &mut fault.when;
+    let (When::At(start) | When::On { after: start, .. } | When::DiskOp { after: start, .. }) =
+        &mut fault.when;
     &mut start.0
 }
 
@@ -117,7 +142,8 @@ fn stretch(plan: &mut Plan, stream: &mut Stream) {
     each_time(plan, longer);
 }
 
-/// Lets everything happen later, because another seed may need longer for its first election. Faults of the start stay there.
+/// Lets everything happen later, because another seed may need longer for its first election.
+/// Faults of the start stay there.
 fn delay(plan: &mut Plan, stream: &mut Stream) {
     let by_ns = stream.between(0, plan.engine.election_timeout.high.0);
     plan.safety.0 += by_ns;
@@ -134,7 +160,8 @@ fn delay(plan: &mut Plan, stream: &mut Stream) {
     }
 }
 
-/// Lets some faults wait for an event near their time. A fixed time often stands for a short moment, such as that before a sync.
+/// Lets some faults wait for an event near their time. A fixed time often stands for a short
+/// moment, such as that before a sync.
 fn wait_for_events(plan: &mut Plan, stream: &mut Stream) {
     let step_ns = plan.network.latency.high.0 + plan.disk.fsync.high.0;
     for fault in &mut plan.faults {

@@ -1,4 +1,5 @@
-//! Edits that replace chance by what it has decided in the run: targets by nodes, and rates by single mishaps.
+//! Edits that replace chance by what it has decided in the run: targets by nodes, and rates by
+//! single mishaps.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +18,9 @@ const MISHAPS_MAX: usize = 500;
 
 /// Names the nodes of targets that are drawn, and the places of a drawn membership change.
 pub(super) fn targets(best: &FailingRun) -> Vec<Edit> {
-    let is_drawn = |who: &Target| !matches!(who, Target::Node(_) | Target::Leader | Target::Met | Target::Others);
+    let is_drawn = |who: &Target| {
+        !matches!(who, Target::Node(_) | Target::Leader | Target::Met | Target::Others)
+    };
     let nodes = best.plan.nodes;
     let mut edits = each_struck(best, move |fault, struck| {
         if let What::Cut(cut @ Cut::Split { .. }) = &mut fault.what {
@@ -29,7 +32,8 @@ pub(super) fn targets(best: &FailingRun) -> Vec<Edit> {
         for place in 0..3 {
             edits.extend(each_struck(best, move |fault, _| {
                 if let What::Members(_) = fault.what {
-                    let [voter, learner, without] = [0, 1, 2].map(|field| (field == place).then_some(Target::Node(node)));
+                    let [voter, learner, without] =
+                        [0, 1, 2].map(|field| (field == place).then_some(Target::Node(node)));
                     fault.what = What::Change { voter, learner, without };
                 }
             }));
@@ -65,18 +69,29 @@ fn messages(old: &Plan, chronicle: &Chronicle) -> Option<Plan> {
     let mut sent: BTreeMap<_, Vec<u64>> = BTreeMap::new();
     for entry in &chronicle.entries {
         let Kind::Sent { to, kind, fate } = entry.kind else { continue };
-        // The fault waits from shortly after the message before, so that it still finds this one if the timing shifts.
+        // The fault waits from shortly after the message before, so that it still finds this one if
+        // the timing shifts.
         let earlier = sent.entry((entry.node, to, kind)).or_default();
         let skip = earlier.iter().rev().take_while(|at_ns| **at_ns == entry.at_ns).count();
-        let at_ns = earlier.iter().rev().nth(skip).map_or(0, |before_ns| before_ns.midpoint(entry.at_ns));
+        let at_ns =
+            earlier.iter().rev().nth(skip).map_or(0, |before_ns| before_ns.midpoint(entry.at_ns));
         earlier.push(entry.at_ns);
         let after = |ns| Range::fixed(Nanos(ns));
         let late = fate.reordered.then(|| Mishap::Late(after(fate.delay_ns)));
-        for fate in
-            [fate.lost.then_some(Mishap::Lost), late, fate.copy_delay_ns.map(after).map(Mishap::Twice)].into_iter().flatten()
+        for fate in [
+            fate.lost.then_some(Mishap::Lost),
+            late,
+            fate.copy_delay_ns.map(after).map(Mishap::Twice),
+        ]
+        .into_iter()
+        .flatten()
         {
-            let (from, to, kind, skip) =
-                (Target::Node(entry.node), Target::Node(to), Some(kind.to_owned()), Range::fixed(skip as u64));
+            let (from, to, kind, skip) = (
+                Target::Node(entry.node),
+                Target::Node(to),
+                Some(kind.to_owned()),
+                Range::fixed(skip as u64),
+            );
             add(&mut plan, at_ns, Ends::WithPhase, What::Message { from, to, kind, skip, fate })?;
         }
     }
@@ -92,7 +107,12 @@ fn slow_disks(old: &Plan, chronicle: &Chronicle) -> Option<Plan> {
         let began_ns = free_at.insert(done.node, done.at_ns).unwrap_or(0).max(issued_ns);
         let took = Nanos(done.at_ns - began_ns);
         if took >= old.disk.slow.low && took > old.disk.fsync.high {
-            add(&mut plan, began_ns + 1, Ends::After(took), What::StallDisk(Target::Node(done.node)))?;
+            add(
+                &mut plan,
+                began_ns + 1,
+                Ends::After(took),
+                What::StallDisk(Target::Node(done.node)),
+            )?;
         }
     }
     Some(plan)

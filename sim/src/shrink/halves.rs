@@ -1,4 +1,5 @@
-//! Edits that each take about half of a run's events or more. They come first, because all later candidates cost that much less.
+//! Edits that each take about half of a run's events or more. They come first, because all later
+//! candidates cost that much less.
 
 use super::removals::{self, retain};
 use super::{Edit, FailingRun, edit, simpler, times};
@@ -13,7 +14,11 @@ pub(super) fn all(best: &FailingRun) -> Vec<Edit> {
             thin(plan, 4);
             simpler::lower_thresholds(plan, 4);
         }));
-        edits.push(edit(|plan| plan.clients.iter_mut().for_each(|client| retain(client, |operation| operation.op != Op::Get))));
+        edits.push(edit(|plan| {
+            plan.clients
+                .iter_mut()
+                .for_each(|client| retain(client, |operation| operation.op != Op::Get))
+        }));
         edits.push(edit(|plan| thin(plan, 2)));
     }
     edits.extend(removals::faults(best, best.plan.faults.len().div_ceil(2).max(1)));

@@ -1,10 +1,12 @@
 //! Shrinks a failing plan, and keeps the [`Cause`] of its failure.
 //!
-//! A pass tries a list of edits, and keeps each one after which the run still fails. Nearly every edit shifts the timing of all
-//! later events, so a plan that passes gets more tries with other luck. Their number grows whenever a round has gained nothing.
+//! A pass tries a list of edits, and keeps each one after which the run still fails. Nearly every
+//! edit shifts the timing of all later events, so a plan that passes gets more tries with other
+//! luck. Their number grows whenever a round has gained nothing.
 //!
-//! This file has the order of the passes. `search` runs candidates. The others make edits: `halves`, `removals`, `times`, `simpler`,
-//! and `explicit`, which turns chance into faults. Not here: records and progress (`cli::shrink`).
+//! This file has the order of the passes. `search` runs candidates. The others make edits:
+//! `halves`, `removals`, `times`, `simpler`, and `explicit`, which turns chance into faults. Not
+//! here: records and progress (`cli::shrink`).
 
 mod explicit;
 mod halves;
@@ -47,8 +49,12 @@ pub(crate) struct Size {
 impl fmt::Display for Size {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { nodes, faults, operations, messages } = *self;
-        let parts =
-            [counted(nodes, "node"), counted(faults, "fault"), counted(operations, "operation"), counted(messages, "message")];
+        let parts = [
+            counted(nodes, "node"),
+            counted(faults, "fault"),
+            counted(operations, "operation"),
+            counted(messages, "message"),
+        ];
         f.write_str(&parts.join(", "))
     }
 }
@@ -56,7 +62,12 @@ impl fmt::Display for Size {
 impl FailingRun {
     pub fn size(&self) -> Size {
         let operations = self.plan.clients.iter().map(|client| client.operations.len()).sum();
-        Size { nodes: self.plan.nodes, faults: self.plan.faults.len(), operations, messages: self.probe.course.delivered }
+        Size {
+            nodes: self.plan.nodes,
+            faults: self.plan.faults.len(),
+            operations,
+            messages: self.probe.course.delivered,
+        }
     }
 }
 
@@ -65,7 +76,9 @@ pub(crate) fn obstacle(cause: &Cause) -> Option<&'static str> {
     match cause.property {
         Property::Nondeterminism => Some("a run that is not deterministic"),
         Property::GaveUp => Some("a run without a verdict"),
-        _ if matches!(cause.symptom, Symptom::MissingEnd(_)) => Some("a run that only lacks the end that its file expects"),
+        _ if matches!(cause.symptom, Symptom::MissingEnd(_)) => {
+            Some("a run that only lacks the end that its file expects")
+        }
         _ => None,
     }
 }
@@ -77,11 +90,16 @@ impl Search<'_> {
         self.pass(1, times::of_operations);
         self.pass(1, removals::unused);
         let property = self.best.probe.failure.as_ref().map(|failure| failure.property);
-        // A scenario's own promise holds only for its nodes, settings and times. Other ones would break it for another reason.
-        let is_promise = property == Some(Property::Expect) || self.best.plan.expect != Expect::Pass;
-        // Most failures need few of their faults, and expensive runs may not get any further than this.
+        // A scenario's own promise holds only for its nodes, settings and times. Other ones would
+        // break it for another reason.
+        let is_promise =
+            property == Some(Property::Expect) || self.best.plan.expect != Expect::Pass;
+        // Most failures need few of their faults, and expensive runs may not get any further than
+        // this.
         if !is_promise {
-            self.halving(2 * self.best.plan.faults.len(), |search, length| search.pass(1, |best| removals::faults(best, length)));
+            self.halving(2 * self.best.plan.faults.len(), |search, length| {
+                search.pass(1, |best| removals::faults(best, length))
+            });
         }
 
         let reserve = self.budget / 5;
@@ -130,7 +148,9 @@ impl Search<'_> {
         self.pass(1, removals::unused);
         self.pass(4 * tries, removals::nodes);
         self.pass(tries, removals::whole_kinds);
-        self.halving(self.best.plan.faults.len(), |search, length| search.pass(tries, |best| removals::faults(best, length)));
+        self.halving(self.best.plan.faults.len(), |search, length| {
+            search.pass(tries, |best| removals::faults(best, length))
+        });
         self.cut_time(tries);
         self.pass(tries, simpler::conditions);
         self.pass(tries, simpler::thresholds);
@@ -163,17 +183,26 @@ impl Search<'_> {
 
     /// Calls `pass` with half of a length, a quarter, and so on down to 1.
     fn halving(&mut self, length: usize, mut pass: impl FnMut(&mut Self, usize)) {
-        std::iter::successors(Some(length.div_ceil(2).max(1)), |length| (*length > 1).then(|| length.div_ceil(2)))
-            .for_each(|length| pass(self, length));
+        std::iter::successors(Some(length.div_ceil(2).max(1)), |length| {
+            (*length > 1).then(|| length.div_ceil(2))
+        })
+        .for_each(|length| pass(self, length));
     }
 
-    /// Replaces rates by the single mishaps that they have caused, and keeps those that the failure needs.
+    /// Replaces rates by the single mishaps that they have caused, and keeps those that the failure
+    /// needs.
     fn spell_out_chance(&mut self) {
         for source in explicit::SOURCES {
-            let Some(plan) = self.chronicle().and_then(|chronicle| source(&self.best.plan, &chronicle)) else { continue };
-            // The plan first gains hundreds of faults. Nobody gets it in that state, because the search may be stopped at any time.
+            let Some(plan) =
+                self.chronicle().and_then(|chronicle| source(&self.best.plan, &chronicle))
+            else {
+                continue;
+            };
+            // The plan first gains hundreds of faults. Nobody gets it in that state, because the
+            // search may be stopped at any time.
             let mut trial = Search { best: self.best.clone(), found: &|_| (), ..*self };
-            let fails = trial.first(32, &[edit(move |old| old.clone_from(&plan))], u64::MAX).is_some();
+            let fails =
+                trial.first(32, &[edit(move |old| old.clone_from(&plan))], u64::MAX).is_some();
             if fails {
                 trial.halving(trial.best.plan.faults.len(), |search, length| {
                     search.pass(4, |best| removals::faults(best, length))
@@ -203,12 +232,31 @@ mod tests {
     fn a_search_that_is_stopped_never_leaves_the_many_faults_that_replace_a_rate() {
         let text = r#"Scenario(nodes: 3, safety: "2s", clients: [Kv(count: 3)], network: (loss_ppm: 50_000),
             faults: [(when: At("1s"), what: Kill(Leader))], never: ["leader_killed"])"#;
-        let plan = Arc::new(Plan::draw("lossy", &Scenario::parse("lossy.ron", text).expect("a valid scenario"), 1));
+        let plan = Arc::new(Plan::draw(
+            "lossy",
+            &Scenario::parse("lossy.ron", text).expect("a valid scenario"),
+            1,
+        ));
         let (system, how, told) = (key_value(), How::default(), Mutex::new(Vec::new()));
-        let best = FailingRun { probe: system.probe(&plan, how, Steering::default()).expect("a run"), plan };
-        let found = &|it: &FailingRun| told.lock().expect("no panic").push((it.plan.faults.len(), it.plan.network.loss_ppm));
-        Search { system, how, control: None, jobs: 1, budget: 200_000, runs: 0, best, found, spent: &|_| true }
-            .spell_out_chance();
+        let best = FailingRun {
+            probe: system.probe(&plan, how, Steering::default()).expect("a run"),
+            plan,
+        };
+        let found = &|it: &FailingRun| {
+            told.lock().expect("no panic").push((it.plan.faults.len(), it.plan.network.loss_ppm))
+        };
+        Search {
+            system,
+            how,
+            control: None,
+            jobs: 1,
+            budget: 200_000,
+            runs: 0,
+            best,
+            found,
+            spent: &|_| true,
+        }
+        .spell_out_chance();
         assert_eq!(*told.lock().expect("no panic"), [(1, 0)]);
     }
 }

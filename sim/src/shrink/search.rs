@@ -1,6 +1,7 @@
 //! Runs candidates, and keeps the first one that fails for the same cause.
 //!
-//! Candidates are judged and paid for in the order of their list, so the result depends neither on threads nor on the machine.
+//! Candidates are judged and paid for in the order of their list, so the result depends neither on
+//! threads nor on the machine.
 
 use std::sync::Arc;
 
@@ -46,10 +47,13 @@ pub(crate) struct Search<'a> {
 }
 
 impl Search<'_> {
-    /// Goes through a list of edits, which is made anew after each success. Each edit gets some tries.
+    /// Goes through a list of edits, which is made anew after each success. Each edit gets some
+    /// tries.
     pub(super) fn pass(&mut self, tries: usize, edits: impl Fn(&FailingRun) -> Vec<Edit>) {
         let mut done = 0;
-        while let Some(skipped) = self.first(tries, edits(&self.best).get(done..).unwrap_or_default(), u64::MAX) {
+        while let Some(skipped) =
+            self.first(tries, edits(&self.best).get(done..).unwrap_or_default(), u64::MAX)
+        {
             done += skipped;
         }
     }
@@ -57,7 +61,8 @@ impl Search<'_> {
     /// Looks for seeds with which the same plan fails much sooner.
     pub(super) fn fail_sooner(&mut self, tries: usize) {
         let other_seed = [edit(|plan| plan.seed = plan.seed.wrapping_add(1))];
-        while self.best.probe.course.end_ns > 0 && self.first(tries, &other_seed, self.best.probe.course.end_ns / 4 * 3).is_some()
+        while self.best.probe.course.end_ns > 0
+            && self.first(tries, &other_seed, self.best.probe.course.end_ns / 4 * 3).is_some()
         {
         }
     }
@@ -65,7 +70,10 @@ impl Search<'_> {
     /// Keeps the first edit after which the run fails until a time. Returns its place in the list.
     pub(super) fn first(&mut self, tries: usize, edits: &[Edit], until_ns: u64) -> Option<usize> {
         let (mut budget, mut runs, mut winner) = (self.budget, self.runs, None);
-        let work = |n: usize| self.candidate(&edits[n / tries], n % tries, n as u64).map(|plan| self.run(plan.into(), until_ns));
+        let work = |n: usize| {
+            self.candidate(&edits[n / tries], n % tries, n as u64)
+                .map(|plan| self.run(plan.into(), until_ns))
+        };
         in_order(self.jobs, if budget > 0 { edits.len() * tries } else { 0 }, work, |n, ran| {
             let Some((cost, found)) = ran else { return true };
             budget = if (self.spent)(cost) { budget.saturating_sub(cost) } else { 0 };
@@ -84,17 +92,21 @@ impl Search<'_> {
     }
 
     pub(super) fn chronicle(&self) -> Option<Chronicle> {
-        (self.budget > 0).then(|| Chronicle::of(self.system, &self.best.plan, self.how, None, false)).flatten()
+        (self.budget > 0)
+            .then(|| Chronicle::of(self.system, &self.best.plan, self.how, None, false))
+            .flatten()
     }
 
-    /// The edited plan. Later tries have other times, or another seed. `None` if the edit changes nothing, or is of no use.
+    /// The edited plan. Later tries have other times, or another seed. `None` if the edit changes
+    /// nothing, or is of no use.
     fn candidate(&self, edit: &Edit, attempt: usize, number: u64) -> Option<Plan> {
         let mut plan = Plan::clone(&self.best.plan);
         edit(&mut plan);
         // This fault chooses the system, so no edit removes or moves it.
         let deploys = |fault: &Fault| matches!(fault.what, What::Deploy { .. });
         if !plan.faults.iter().any(deploys) {
-            plan.faults.splice(..0, self.best.plan.faults.iter().find(|fault| deploys(fault)).cloned());
+            plan.faults
+                .splice(..0, self.best.plan.faults.iter().find(|fault| deploys(fault)).cloned());
         }
         if plan == *self.best.plan {
             return None;
@@ -107,19 +119,33 @@ impl Search<'_> {
             times::jitter(&mut plan, &mut stream);
         }
         times::fit_into_phase(&mut plan);
-        plan.faults.iter_mut().filter(|fault| deploys(fault)).for_each(|fault| fault.when = When::At(Nanos(0)));
-        // A user's commands are longer as text than in the log, so a plan may be invalid only for their length.
+        plan.faults
+            .iter_mut()
+            .filter(|fault| deploys(fault))
+            .for_each(|fault| fault.when = When::At(Nanos(0)));
+        // A user's commands are longer as text than in the log, so a plan may be invalid only for
+        // their length.
         let is_valid = plan.validate().is_ok()
-            || self.best.plan.validate().is_err() && Plan { clients: Vec::new(), ..plan.clone() }.validate().is_ok();
+            || self.best.plan.validate().is_err()
+                && Plan { clients: Vec::new(), ..plan.clone() }.validate().is_ok();
         (is_valid && !self.hinders_progress(&plan)).then_some(plan)
     }
 
-    /// Returns whether a stall could have a new reason: links and disks that are too slow for the election timeout.
+    /// Returns whether a stall could have a new reason: links and disks that are too slow for the
+    /// election timeout.
     fn hinders_progress(&self, plan: &Plan) -> bool {
-        let share =
-            |plan: &Plan| (plan.network.latency.high.0 + plan.disk.fsync.high.0) * 100 / plan.engine.election_timeout.low.0;
-        let calm = (CALM_NETWORK.latency.high.0 + CALM_DISK.fsync.high.0) * 100 / CALM_ENGINE.election_timeout.low.0;
-        let is_stall = self.best.probe.failure.as_ref().is_some_and(|failure| failure.property == Property::Liveness);
+        let share = |plan: &Plan| {
+            (plan.network.latency.high.0 + plan.disk.fsync.high.0) * 100
+                / plan.engine.election_timeout.low.0
+        };
+        let calm = (CALM_NETWORK.latency.high.0 + CALM_DISK.fsync.high.0) * 100
+            / CALM_ENGINE.election_timeout.low.0;
+        let is_stall = self
+            .best
+            .probe
+            .failure
+            .as_ref()
+            .is_some_and(|failure| failure.property == Property::Liveness);
         is_stall && share(plan) > share(&self.best.plan).max(calm)
     }
 
@@ -128,10 +154,19 @@ impl Search<'_> {
         let mut steering = self.best.probe.patience();
         steering.until_ns = steering.until_ns.min(Some(until_ns));
         let (mut cost, calls_before) = (START_EVENTS, system_calls());
-        let mut run = |how, steering| self.system.probe(&plan, how, steering).inspect(|probe| cost += probe.course.events);
+        let mut run = |how, steering| {
+            self.system.probe(&plan, how, steering).inspect(|probe| cost += probe.course.events)
+        };
         let probe = run(self.how, steering)
             .filter(|probe| probe.cause == self.best.probe.cause && probe.course.end_ns <= until_ns)
-            .filter(|_| self.control.is_none_or(|how| run(how, Default::default()).is_some_and(|probe| probe.failure.is_none())));
-        (cost + (system_calls() - calls_before) * EVENTS_PER_SYSTEM_CALL, probe.map(|probe| FailingRun { plan, probe }))
+            .filter(|_| {
+                self.control.is_none_or(|how| {
+                    run(how, Default::default()).is_some_and(|probe| probe.failure.is_none())
+                })
+            });
+        (
+            cost + (system_calls() - calls_before) * EVENTS_PER_SYSTEM_CALL,
+            probe.map(|probe| FailingRun { plan, probe }),
+        )
     }
 }

@@ -2,7 +2,9 @@
 
 use super::times::{dues, each_struck, set_dues};
 use super::{Edit, FailingRun, edit};
-use crate::plan::short::{CALM_DISK, CALM_ENGINE, CALM_NETWORK, DiskChanges, NetworkChanges, RETRIES, TIMEOUT};
+use crate::plan::short::{
+    CALM_DISK, CALM_ENGINE, CALM_NETWORK, DiskChanges, NetworkChanges, RETRIES, TIMEOUT,
+};
 use crate::plan::{Client, Op, Operation, Pace, Plan, Value};
 use crate::scenario::check::SEGMENT_BYTES;
 use crate::scenario::engine::EngineChanges;
@@ -12,7 +14,11 @@ use crate::scenario::{Cut, Expect, Range, What};
 
 /// Drops the expectations of the scenario that the failure does not need.
 pub(super) fn expectations(_: &FailingRun) -> Vec<Edit> {
-    vec![edit(|plan| plan.sometimes.clear()), edit(|plan| plan.never.clear()), edit(|plan| plan.expect = Expect::Pass)]
+    vec![
+        edit(|plan| plan.sometimes.clear()),
+        edit(|plan| plan.never.clear()),
+        edit(|plan| plan.expect = Expect::Pass),
+    ]
 }
 
 /// Makes settings, links, disks and clocks calm: first as a whole, then field by field.
@@ -28,13 +34,20 @@ pub(super) fn conditions(FailingRun { plan, .. }: &FailingRun) -> Vec<Edit> {
         edit(|plan| plan.clocks.clear()),
         edit(|plan| plan.priorities.clear()),
         edit(|plan| {
-            plan.faults.iter_mut().filter(|it| matches!(it.what, What::Deploy { .. })).for_each(|it| it.what = What::deploy())
+            plan.faults
+                .iter_mut()
+                .filter(|it| matches!(it.what, What::Deploy { .. }))
+                .for_each(|it| it.what = What::deploy())
         }),
     ];
     let engine = EngineChanges::between(&plan.engine, &calm).each().into_iter();
-    edits.extend(engine.map(|change| edit(move |plan| plan.engine = change.applied_to(plan.engine))));
+    edits.extend(
+        engine.map(|change| edit(move |plan| plan.engine = change.applied_to(plan.engine))),
+    );
     let network = NetworkChanges::between(&plan.network, &CALM_NETWORK).each().into_iter();
-    edits.extend(network.map(|change| edit(move |plan| plan.network = change.applied_to(plan.network))));
+    edits.extend(
+        network.map(|change| edit(move |plan| plan.network = change.applied_to(plan.network))),
+    );
     let disk = DiskChanges::between(&plan.disk, &CALM_DISK).each().into_iter();
     edits.extend(disk.map(|change| edit(move |plan| plan.disk = change.applied_to(plan.disk))));
     edits.extend((0..plan.clocks.len()).map(|at| edit(move |plan| _ = plan.clocks.remove(at))));
@@ -81,13 +94,16 @@ pub(super) fn faults(best: &FailingRun) -> Vec<Edit> {
 
 /// Gives clients the usual settings and plain operations, and lets one client do the work of two.
 pub(super) fn clients(best: &FailingRun) -> Vec<Edit> {
-    let all =
-        |change: fn(&mut Operation)| edit(move |plan| plan.clients.iter_mut().flat_map(|it| &mut it.operations).for_each(change));
+    let all = |change: fn(&mut Operation)| {
+        edit(move |plan| plan.clients.iter_mut().flat_map(|it| &mut it.operations).for_each(change))
+    };
     let called = best.probe.course.operations.clone();
     let mut edits = vec![
         edit(move |plan| {
             for client in plan.clients.iter_mut().filter(|client| client.pace != Pace::AfterDue) {
-                let mut times = Vec::from_iter(called.iter().filter(|it| it.client == client.id).map(|it| it.at_ns));
+                let mut times = Vec::from_iter(
+                    called.iter().filter(|it| it.client == client.id).map(|it| it.at_ns),
+                );
                 times.sort_unstable();
                 set_dues(client, times);
             }
@@ -102,7 +118,9 @@ pub(super) fn clients(best: &FailingRun) -> Vec<Edit> {
             }
         }),
         all(|operation| {
-            if let Op::Put(value) | Op::Append(value) | Op::Cas { new: value, .. } = &mut operation.op {
+            if let Op::Put(value) | Op::Append(value) | Op::Cas { new: value, .. } =
+                &mut operation.op
+            {
                 *value = Value::sized(value.tag(), 0);
             }
         }),
@@ -110,7 +128,8 @@ pub(super) fn clients(best: &FailingRun) -> Vec<Edit> {
     let timed = |client: &Client| dues(client).into_iter().zip(client.operations.clone());
     edits.extend((1..best.plan.clients.len()).map(|at| {
         edit(move |plan| {
-            let mut both = Vec::from_iter(timed(&plan.clients.remove(at)).chain(timed(&plan.clients[at - 1])));
+            let mut both =
+                Vec::from_iter(timed(&plan.clients.remove(at)).chain(timed(&plan.clients[at - 1])));
             both.sort_by_key(|(due_ns, _)| *due_ns);
             let (dues, operations): (Vec<u64>, _) = both.into_iter().unzip();
             plan.clients[at - 1].operations = operations;
@@ -120,13 +139,15 @@ pub(super) fn clients(best: &FailingRun) -> Vec<Edit> {
     edits
 }
 
-/// Drops the first choice of a user's command that refers to answers, as in `Ack($Take.id) spending own else Take`.
+/// Drops the first choice of a user's command that refers to answers, as in
+/// `Ack($Take.id) spending own else Take`.
 pub(super) fn choices(best: &FailingRun) -> Vec<Edit> {
     let mut edits = Vec::new();
     for (client, its) in best.plan.clients.iter().enumerate() {
         for (at, operation) in its.operations.iter().enumerate() {
             if let Op::Put(value) = &operation.op
-                && let Some((_, rest)) = value.tag().split_once(" else ").filter(|(first, _)| first.contains('$'))
+                && let Some((_, rest)) =
+                    value.tag().split_once(" else ").filter(|(first, _)| first.contains('$'))
             {
                 let op = Op::Put(Value::sized(rest, 0));
                 edits.push(edit(move |plan| plan.clients[client].operations[at].op = op.clone()));
@@ -138,7 +159,11 @@ pub(super) fn choices(best: &FailingRun) -> Vec<Edit> {
 
 /// Gives the numbers of faults few digits, and replaces their ranges by single values.
 pub(super) fn numbers(best: &FailingRun) -> Vec<Edit> {
-    (1..=3).flat_map(|digits| each_struck(best, move |fault, _| fault.what.visit(&mut Rounding { digits }))).collect()
+    (1..=3)
+        .flat_map(|digits| {
+            each_struck(best, move |fault, _| fault.what.visit(&mut Rounding { digits }))
+        })
+        .collect()
 }
 
 struct Rounding {
@@ -159,9 +184,15 @@ impl Fields for Rounding {
 
 /// Puts the faults into the order in which they begin, and numbers faults and clients from 1.
 pub(super) fn names(FailingRun { plan, probe }: &FailingRun) -> Vec<Edit> {
-    let began = Vec::from_iter(probe.course.faults.iter().map(|it| (plan.faults[it.fault].id.clone(), it.at_ns)));
-    let sorted = edit(move |plan| plan.faults.sort_by_key(|fault| began.iter().find(|(id, _)| *id == fault.id).map(|it| it.1)));
-    let clients = edit(|plan| plan.clients.iter_mut().zip(1..).for_each(|(client, id)| client.id = id));
-    let faults = (0..plan.faults.len()).map(|at| edit(move |plan| plan.faults[at].id = format!("f{}", at + 1)));
+    let began = Vec::from_iter(
+        probe.course.faults.iter().map(|it| (plan.faults[it.fault].id.clone(), it.at_ns)),
+    );
+    let sorted = edit(move |plan| {
+        plan.faults.sort_by_key(|fault| began.iter().find(|(id, _)| *id == fault.id).map(|it| it.1))
+    });
+    let clients =
+        edit(|plan| plan.clients.iter_mut().zip(1..).for_each(|(client, id)| client.id = id));
+    let faults = (0..plan.faults.len())
+        .map(|at| edit(move |plan| plan.faults[at].id = format!("f{}", at + 1)));
     [sorted, clients].into_iter().chain(faults).collect()
 }

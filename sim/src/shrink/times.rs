@@ -32,13 +32,18 @@ pub(super) fn set_dues(client: &mut Client, dues: impl IntoIterator<Item = u64>)
     client.pace = Pace::AfterDue;
 }
 
-/// Gives operations the times that they had in the run. After that, the removal of one does not move the others.
+/// Gives operations the times that they had in the run. After that, the removal of one does not
+/// move the others.
 pub(super) fn of_operations(best: &FailingRun) -> Vec<Edit> {
     let called = best.probe.course.operations.clone();
     vec![edit(move |plan| {
         for client in plan.clients.iter_mut().filter(|client| client.pace == Pace::AfterOutcome) {
-            let ends = [0].into_iter().chain(called.iter().filter(|it| it.client == client.id).map(|it| it.ends_ns));
-            let dues = Vec::from_iter(ends.zip(&client.operations).map(|(ended_ns, next)| ended_ns + next.think.0));
+            let ends = [0]
+                .into_iter()
+                .chain(called.iter().filter(|it| it.client == client.id).map(|it| it.ends_ns));
+            let dues = Vec::from_iter(
+                ends.zip(&client.operations).map(|(ended_ns, next)| ended_ns + next.think.0),
+            );
             set_dues(client, dues);
         }
     })]
@@ -67,7 +72,10 @@ pub(super) fn jitter(plan: &mut Plan, stream: &mut Stream) {
         }
     };
     plan.faults.iter_mut().map(start).filter(|start_ns| **start_ns > 0).for_each(&mut shift);
-    plan.clients.iter_mut().filter_map(|client| client.operations.first_mut()).for_each(|first| shift(&mut first.think.0));
+    plan.clients
+        .iter_mut()
+        .filter_map(|client| client.operations.first_mut())
+        .for_each(|first| shift(&mut first.think.0));
 }
 
 /// The part of the safety phase that the run has used.
@@ -75,31 +83,39 @@ pub(super) fn busy_ns(best: &FailingRun) -> u64 {
     best.probe.failed_at_ns.min(best.plan.safety.0)
 }
 
-/// Cuts a span of this length out of the run. Operations within it are dropped, or happen at its beginning.
+/// Cuts a span of this length out of the run. Operations within it are dropped, or happen at its
+/// beginning.
 pub(super) fn cuts(best: &FailingRun, length_ns: u64) -> Vec<Edit> {
     let (length_ns, mut edits) = (length_ns / MS * MS, Vec::new());
     if length_ns < 20 * MS || best.plan.safety.0 < length_ns + PHASE_MIN_NS {
         return edits;
     }
     let drops = best.size().operations > 30;
-    for from_ns in (0..).map(|n| n * length_ns / 2).take_while(|from_ns| from_ns + length_ns <= busy_ns(best)) {
+    for from_ns in
+        (0..).map(|n| n * length_ns / 2).take_while(|from_ns| from_ns + length_ns <= busy_ns(best))
+    {
         let struck = best.probe.course.faults.clone();
         let moved = move |at_ns: u64| at_ns.min(at_ns.saturating_sub(length_ns).max(from_ns));
         edits.push(edit(move |plan| {
             plan.safety.0 -= length_ns;
             for (at, fault) in plan.faults.iter_mut().enumerate() {
-                let began_ns = struck.iter().find(|it| it.fault == at).map_or(*start(fault), |it| it.at_ns);
+                let began_ns =
+                    struck.iter().find(|it| it.fault == at).map_or(*start(fault), |it| it.at_ns);
                 *start(fault) = moved(*start(fault));
                 match &mut fault.ends {
-                    Ends::After(span) => span.0 = (moved(began_ns + span.0) - moved(began_ns)).max(MS),
+                    Ends::After(span) => {
+                        span.0 = (moved(began_ns + span.0) - moved(began_ns)).max(MS)
+                    }
                     Ends::At(end) => end.0 = moved(end.0),
                     Ends::WithPhase | Ends::Never => {}
                 }
             }
             for client in plan.clients.iter_mut().filter(|client| client.pace == Pace::AfterDue) {
                 let timed = dues(client).into_iter().zip(std::mem::take(&mut client.operations));
-                let stays = |due_ns: &u64| !drops || !(from_ns..from_ns + length_ns).contains(due_ns);
-                let (dues, operations): (Vec<u64>, _) = timed.filter(|(due_ns, _)| stays(due_ns)).unzip();
+                let stays =
+                    |due_ns: &u64| !drops || !(from_ns..from_ns + length_ns).contains(due_ns);
+                let (dues, operations): (Vec<u64>, _) =
+                    timed.filter(|(due_ns, _)| stays(due_ns)).unzip();
                 client.operations = operations;
                 set_dues(client, dues.into_iter().map(moved));
             }
@@ -109,12 +125,21 @@ pub(super) fn cuts(best: &FailingRun, length_ns: u64) -> Vec<Edit> {
 }
 
 /// One edit for each fault that has begun.
-pub(super) fn each_struck(best: &FailingRun, change: impl Fn(&mut Fault, &Struck) + Copy + Sync + 'static) -> Vec<Edit> {
-    best.probe.course.faults.iter().cloned().map(|it| edit(move |plan| change(&mut plan.faults[it.fault], &it))).collect()
+pub(super) fn each_struck(
+    best: &FailingRun,
+    change: impl Fn(&mut Fault, &Struck) + Copy + Sync + 'static,
+) -> Vec<Edit> {
+    best.probe
+        .course
+        .faults
+        .iter()
+        .cloned()
+        .map(|it| edit(move |plan| change(&mut plan.faults[it.fault], &it)))
+        .collect()
 }
 
-/// Lets triggers wait for the first event after a time, and names the leader where a fault has hit it. Such faults still hit
-/// the same situation when earlier events are gone.
+/// Lets triggers wait for the first event after a time, and names the leader where a fault has hit
+/// it. Such faults still hit the same situation when earlier events are gone.
 pub(super) fn near_triggers(best: &FailingRun) -> Vec<Edit> {
     let near = each_struck(best, |fault, struck| {
         if let When::On { nth: nth @ 4.., after, plus, .. } = &mut fault.when {
@@ -129,7 +154,10 @@ pub(super) fn near_triggers(best: &FailingRun) -> Vec<Edit> {
             }
         });
     });
-    [aimed, near].into_iter().map(|edits| edit(move |plan| edits.iter().for_each(|edit| edit(plan)))).collect()
+    [aimed, near]
+        .into_iter()
+        .map(|edits| edit(move |plan| edits.iter().for_each(|edit| edit(plan))))
+        .collect()
 }
 
 /// Lets triggers count fewer events, and from an earlier time on.
@@ -139,7 +167,9 @@ pub(super) fn earlier_triggers(best: &FailingRun) -> Vec<Edit> {
         edits.extend(each_struck(best, move |fault, struck| match (way, &mut fault.when) {
             (0, When::On { after, .. } | When::DiskOp { after, .. }) => after.0 = 0,
             (1, When::On { nth, .. } | When::DiskOp { nth, .. }) => *nth = nth.div_ceil(2),
-            (2, When::On { nth: 4.., .. } | When::DiskOp { nth: 20.., .. }) => fix_trigger(fault, struck),
+            (2, When::On { nth: 4.., .. } | When::DiskOp { nth: 20.., .. }) => {
+                fix_trigger(fault, struck)
+            }
             _ => {}
         }));
     }
@@ -153,8 +183,13 @@ pub(super) fn fixed_triggers(best: &FailingRun) -> Vec<Edit> {
 
 fn fix_trigger(fault: &mut Fault, struck: &Struck) {
     if let Some(node) = struck.met {
-        // A fault on a disk operation comes right before that operation, and one on an event right after it.
-        let at_ns = if matches!(fault.when, When::DiskOp { .. }) { struck.at_ns.saturating_sub(1) } else { struck.at_ns + 1 };
+        // A fault on a disk operation comes right before that operation, and one on an event right
+        // after it.
+        let at_ns = if matches!(fault.when, When::DiskOp { .. }) {
+            struck.at_ns.saturating_sub(1)
+        } else {
+            struck.at_ns + 1
+        };
         (fault.when, fault.what) = (When::At(Nanos(at_ns)), fault.what.met(node));
     }
 }
@@ -162,15 +197,21 @@ fn fix_trigger(fault: &mut Fault, struck: &Struck) {
 /// Rounds each time as much as the failure allows.
 pub(super) fn rounded(best: &FailingRun) -> Vec<Edit> {
     let mut edits = Vec::new();
-    for (unit, is_up) in [100 * MS, 10 * MS, MS, MS / 100].into_iter().flat_map(|unit| [(unit, false), (unit, true)]) {
-        let round = move |ns: &mut u64| *ns = if is_up { ns.next_multiple_of(unit) } else { *ns / unit * unit };
+    for (unit, is_up) in
+        [100 * MS, 10 * MS, MS, MS / 100].into_iter().flat_map(|unit| [(unit, false), (unit, true)])
+    {
+        let round = move |ns: &mut u64| {
+            *ns = if is_up { ns.next_multiple_of(unit) } else { *ns / unit * unit }
+        };
         edits.extend(each_struck(best, move |fault, _| round(start(fault))));
         edits.extend(each_struck(best, move |fault, _| {
             if let Ends::After(end) | Ends::At(end) = &mut fault.ends {
                 round(&mut end.0);
             }
         }));
-        for (at, client) in best.plan.clients.iter().enumerate().filter(|(_, client)| client.pace == Pace::AfterDue) {
+        for (at, client) in
+            best.plan.clients.iter().enumerate().filter(|(_, client)| client.pace == Pace::AfterDue)
+        {
             let length = client.operations.len().div_ceil(8).max(1);
             edits.extend((0..client.operations.len()).step_by(length).map(|from| {
                 edit(move |plan| {
@@ -184,7 +225,8 @@ pub(super) fn rounded(best: &FailingRun) -> Vec<Edit> {
     edits
 }
 
-/// Ends the safety phase at a round time after the failure, and leaves out the ends of faults that the run does not reach.
+/// Ends the safety phase at a round time after the failure, and leaves out the ends of faults that
+/// the run does not reach.
 pub(super) fn end_of_phase(best: &FailingRun) -> Vec<Edit> {
     let end_ns = best.probe.failed_at_ns;
     let mut edits = each_struck(best, move |fault, struck| {
@@ -192,6 +234,8 @@ pub(super) fn end_of_phase(best: &FailingRun) -> Vec<Edit> {
             fault.ends = Ends::WithPhase;
         }
     });
-    edits.push(edit(move |plan| plan.safety.0 = plan.safety.0.min(end_ns + 1).next_multiple_of(PHASE_MIN_NS)));
+    edits.push(edit(move |plan| {
+        plan.safety.0 = plan.safety.0.min(end_ns + 1).next_multiple_of(PHASE_MIN_NS)
+    }));
     edits
 }

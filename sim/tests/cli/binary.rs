@@ -7,13 +7,17 @@ const MUTANTS: &str = include_str!("../../../raft/src/mutants.rs");
 
 /// The ids and descriptions, from the lines of the form `ID = "description",`.
 fn texts() -> Vec<&'static str> {
-    let bugs = MUTANTS.lines().filter_map(|line| line.trim().strip_suffix("\",")?.split_once(" = \""));
+    let bugs =
+        MUTANTS.lines().filter_map(|line| line.trim().strip_suffix("\",")?.split_once(" = \""));
     bugs.flat_map(|(id, description)| [id, description]).collect()
 }
 
 /// Runs of printable characters, as `strings` finds them.
 fn strings(bytes: &[u8]) -> impl Iterator<Item = &str> {
-    bytes.split(|byte| !(b' '..=b'~').contains(byte)).filter(|run| run.len() >= 6).filter_map(|run| std::str::from_utf8(run).ok())
+    bytes
+        .split(|byte| !(b' '..=b'~').contains(byte))
+        .filter(|run| run.len() >= 6)
+        .filter_map(|run| std::str::from_utf8(run).ok())
 }
 
 /// The texts that the binary contains. A description must occur literally, an id as a word.
@@ -26,7 +30,10 @@ fn found(bytes: &[u8]) -> Vec<&'static str> {
     for run in strings(bytes).filter(|run| run.contains(' ')) {
         found.extend(descriptions.iter().filter(|text| run.contains(**text)));
         // An id counts only after a space, as in prose. Three characters alone occur by chance.
-        found.extend(ids.iter().filter(|id| run.match_indices(**id).any(|(at, _)| is_word(run, at, id.len()))));
+        found.extend(
+            ids.iter()
+                .filter(|id| run.match_indices(**id).any(|(at, _)| is_word(run, at, id.len()))),
+        );
     }
     found.sort_unstable();
     found.dedup();

@@ -24,7 +24,13 @@ fn shells_complete_every_flag() {
     let folder = Folder::new("completions");
     for shell in ["bash", "zsh", "fish"] {
         let said = folder.squall(&["completions", shell]);
-        assert!(said.code == 0 && ["fail-fast", "strict", "crashpoints"].iter().all(|word| said.out.contains(word)), "{said:?}");
+        assert!(
+            said.code == 0
+                && ["fail-fast", "strict", "crashpoints"]
+                    .iter()
+                    .all(|word| said.out.contains(word)),
+            "{said:?}"
+        );
     }
 }
 
@@ -32,13 +38,27 @@ fn shells_complete_every_flag() {
 fn lint_advises_and_refuses() {
     let folder = Folder::new("lint");
     let fine = folder.squall(&["scenario", "lint", "calm", "swarm"]);
-    assert_eq!((fine.code, fine.out.as_str()), (0, "sim/scenarios/calm.ron: fine\nsim/scenarios/swarm.ron: fine\n"));
-    folder.write("weak.ron", brief("    sometimes: [\"read_confirmed_by_round\"],\n").replace("count: 4", "count: 1"));
+    assert_eq!(
+        (fine.code, fine.out.as_str()),
+        (0, "sim/scenarios/calm.ron: fine\nsim/scenarios/swarm.ron: fine\n")
+    );
+    folder.write(
+        "weak.ron",
+        brief("    sometimes: [\"read_confirmed_by_round\"],\n").replace("count: 4", "count: 1"),
+    );
     let weak = folder.squall(&["scenario", "lint", "weak.ron"]);
-    assert!(weak.code == 0 && weak.out.contains("weak.ron:5:") && weak.out.contains(": warning: found "), "{weak:?}");
+    assert!(
+        weak.code == 0
+            && weak.out.contains("weak.ron:5:")
+            && weak.out.contains(": warning: found "),
+        "{weak:?}"
+    );
     folder.write("mute.ron", "Scenario(nodes: 3, safety: \"5s\", clients: [Kv()])");
     let mute = folder.squall(&["scenario", "lint", "mute.ron"]);
-    assert!(mute.code == 2 && mute.out.contains("expected a comment that tells the story"), "{mute:?}");
+    assert!(
+        mute.code == 2 && mute.out.contains("expected a comment that tells the story"),
+        "{mute:?}"
+    );
 }
 
 #[test]

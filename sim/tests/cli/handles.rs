@@ -32,7 +32,9 @@ fn a_failure_of_handles_is_shrunk_replayed_and_drawn() {
 #[test]
 fn only_the_seed_decides_a_run_of_handles() {
     let folder = deployed("handles-alike");
-    let trace = |seed, arena| folder.squall(&["replay", "deployed.ron", "--seed", seed, "--arena", arena, "--trace"]).out;
+    let trace = |seed, arena| {
+        folder.squall(&["replay", "deployed.ron", "--seed", seed, "--arena", arena, "--trace"]).out
+    };
     let first = trace("1", "world");
     assert!(first.contains("n3 is member ") && first != trace("2", "world"));
     assert!(!cfg!(madsim) || first == trace("1", "madsim"));
@@ -59,5 +61,8 @@ fn a_fault_names_a_packet_without_a_message() {
     let lost = r#"what: Message(from: All, to: All, kind: "data", fate: Lost)"#;
     folder.write("lost.ron", DEPLOYED.replace(r#"lasts: "20ms", what: Pause(Follower)"#, lost));
     let said = folder.squall(&["run", "lost.ron", "--seed", "1", "--shrink", "0", "--json"]);
-    assert_eq!(folder.squall(&["replay", said.json()["failures"][0]["seed_file"].as_str().unwrap()]).code, 11);
+    assert_eq!(
+        folder.squall(&["replay", said.json()["failures"][0]["seed_file"].as_str().unwrap()]).code,
+        11
+    );
 }

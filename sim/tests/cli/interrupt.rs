@@ -18,12 +18,26 @@ fn one_long_run_is_interrupted_at_once_in_every_command() {
         &["diff", "long.ron@1", "long.ron@1"],
     ];
     for arguments in commands {
-        let child = folder.command(arguments).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+        let child = folder
+            .command(arguments)
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()
+            .unwrap();
         wait_until_busy(&child);
-        assert!(Command::new("kill").args(["-INT", &child.id().to_string()]).status().unwrap().success());
+        assert!(
+            Command::new("kill")
+                .args(["-INT", &child.id().to_string()])
+                .status()
+                .unwrap()
+                .success()
+        );
         let said = Said::new(&child.wait_with_output().unwrap());
         assert_eq!(said.code, 130, "{arguments:?}: {said:?}");
-        assert!(said.err.lines().last().unwrap().starts_with("interrupted"), "{arguments:?}: {said:?}");
+        assert!(
+            said.err.lines().last().unwrap().starts_with("interrupted"),
+            "{arguments:?}: {said:?}"
+        );
         if arguments[0] == "run" {
             assert_eq!(said.json()["stopped"], "interrupted", "{arguments:?}");
         }
@@ -33,7 +47,16 @@ fn one_long_run_is_interrupted_at_once_in_every_command() {
 #[test]
 fn an_interrupted_campaign_sums_up_what_it_has() {
     let folder = Folder::new("interrupt");
-    let mut command = folder.command(&["run", "calm", "leader-crash", "--seeds", "1000000", "--jobs", "2", "--json"]);
+    let mut command = folder.command(&[
+        "run",
+        "calm",
+        "leader-crash",
+        "--seeds",
+        "1000000",
+        "--jobs",
+        "2",
+        "--json",
+    ]);
     let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     let mut err = BufReader::new(child.stderr.take().unwrap());
     let mut line = String::new();
@@ -48,5 +71,8 @@ fn an_interrupted_campaign_sums_up_what_it_has() {
     let json: serde_json::Value = serde_json::from_str(&out).unwrap();
     assert!(json["runs"].as_u64().unwrap() < 100_000, "{json}");
     assert_eq!(json["passed"], json["runs"]);
-    assert!(rest.starts_with("scenario ") && rest.lines().any(|line| line.starts_with("all ")), "{rest}");
+    assert!(
+        rest.starts_with("scenario ") && rest.lines().any(|line| line.starts_with("all ")),
+        "{rest}"
+    );
 }

@@ -1,10 +1,13 @@
-//! The `squall` binary from outside: arguments and files as input; exit code, messages and JSON as output.
+//! The `squall` binary from outside: arguments and files as input; exit code, messages and JSON as
+//! output.
 //!
 //! Not here: campaigns in the library (`campaign.rs`). Read next: [`support`].
 
-#![cfg(not(feature = "unordered"))] // With planted nondeterminism, every run of the command fails, as it should.
+// With planted nondeterminism, every run of the command fails, as it should.
+#![cfg(not(feature = "unordered"))]
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
+mod admin_requests;
 mod bad_input;
 mod binary;
 mod bystanders;
@@ -16,7 +19,6 @@ mod hunt;
 mod hunts;
 mod interrupt;
 mod lost_output;
-mod admin_requests;
 #[cfg(programs)]
 mod programs;
 mod readme;

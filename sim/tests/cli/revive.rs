@@ -1,4 +1,5 @@
-//! `squall wal revive`: a new cluster begins with the folder of the last member, on golden logs and with real servers.
+//! `squall wal revive`: a new cluster begins with the folder of the last member, on golden logs and
+//! with real servers.
 //!
 //! Not here: logs after a power loss (`raft/tests/engine/store/revival.rs`).
 
@@ -17,7 +18,10 @@ use squall_raft::node::request::{Reply, Request};
 use squall_raft::server::limits::Limits;
 use squall_raft::store::snapshot::{SnapshotHeader, file_name, put_record};
 use squall_raft::types::{LogId, LogIndex, SessionId};
-use squall_raft::{ClusterId, Config, Configuration, Folder as Opened, Native, NodeConfig, NodeId, Server, ServerConfig};
+use squall_raft::{
+    ClusterId, Config, Configuration, Folder as Opened, Native, NodeConfig, NodeId, Server,
+    ServerConfig,
+};
 
 use crate::support::{Folder, Said};
 use crate::wal::{SEGMENTS, change, look};
@@ -53,7 +57,11 @@ fn records(folder: &Folder) -> Vec<(String, u64, u64)> {
     let frames = said.out.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
     let records = frames.flat_map(|frame| frame["records"].as_array().cloned().unwrap_or_default());
     let number = |value: &Value| value.as_u64().unwrap_or_default();
-    records.map(|one| (one["kind"].as_str().unwrap().to_owned(), number(&one["index"]), number(&one["term"]))).collect()
+    records
+        .map(|one| {
+            (one["kind"].as_str().unwrap().to_owned(), number(&one["index"]), number(&one["term"]))
+        })
+        .collect()
 }
 
 #[test]
@@ -83,18 +91,34 @@ fn without_the_flag_it_only_tells_what_would_happen() {
 fn the_new_log_has_every_entry_and_one_member() {
     for golden in ["wal-v1-segments", "wal-v1-preallocated", "wal-v1-torn-tail"] {
         let folder = node("revive-golden", golden);
-        let said = look(&folder, &["revive", "node/log", "--out", "new", "--cluster", "99", DO_IT, "--json"]);
+        let said = look(
+            &folder,
+            &["revive", "node/log", "--out", "new", "--cluster", "99", DO_IT, "--json"],
+        );
         assert_eq!((said.code, said.err.as_str()), (0, ""), "{said:?}");
         let found = said.json();
         assert_eq!(found["from"], json!({ "cluster": GOLDEN.0, "node": 2, "incarnation": 1 }));
-        assert_eq!((&found["committed"]["index"], &found["last"]), (&json!(4), &json!({ "index": 8, "term": 3 })));
+        assert_eq!(
+            (&found["committed"]["index"], &found["last"]),
+            (&json!(4), &json!({ "index": 8, "term": 3 }))
+        );
         let last = json!({ "index": 9, "term": 4 });
-        assert_eq!(found["written"], json!({ "folder": "new", "cluster": 99, "node": 2, "last": last }));
+        assert_eq!(
+            found["written"],
+            json!({ "folder": "new", "cluster": 99, "node": 2, "last": last })
+        );
 
         let said = folder.squall(&["wal", "inspect", "new", "--json"]);
         let new = said.json();
-        assert_eq!((said.code, &new["identity"]), (0, &json!({ "cluster": 99, "node": 2, "incarnation": 0 })), "{said:?}");
-        assert_eq!((&new["boot"]["purged"]["index"], &new["boot"]["entries"]), (&json!(4), &json!(5)));
+        assert_eq!(
+            (said.code, &new["identity"]),
+            (0, &json!({ "cluster": 99, "node": 2, "incarnation": 0 })),
+            "{said:?}"
+        );
+        assert_eq!(
+            (&new["boot"]["purged"]["index"], &new["boot"]["entries"]),
+            (&json!(4), &json!(5))
+        );
         let records = records(&folder);
         assert_eq!(records[..2], [("purge".to_owned(), 4, 1), ("hard_state".to_owned(), 2, 4)]);
         assert_eq!(records.last(), Some(&("configuration".to_owned(), 9, 4)));
@@ -141,7 +165,10 @@ fn a_new_folder_that_is_in_use_is_refused() {
         ("used/notes", "used/notes: found a file, expected a new or empty folder"),
         ("node", "node: found files in it, expected a new or empty folder"),
         ("node/new", "node/new: found a place in the old folder, expected a new or empty folder"),
-        ("node/log/a/b", "node/log/a/b: found a place in the old folder, expected a new or empty folder"),
+        (
+            "node/log/a/b",
+            "node/log/a/b: found a place in the old folder, expected a new or empty folder",
+        ),
     ] {
         let said = look(&folder, &["revive", "node", "--out", out, DO_IT]);
         assert_eq!((said.code, said.only_line()), (2, expected));
@@ -149,15 +176,28 @@ fn a_new_folder_that_is_in_use_is_refused() {
     assert_eq!(folder.list("used"), ["notes"]);
     folder.write("other/log/notes", "precious");
     let said = folder.squall(&["wal", "revive", "node", "--out", "missing/../other", DO_IT]);
-    assert_eq!((said.code, folder.list("other"), folder.read("other/log/notes")), (2, vec!["log".into()], "precious".into()));
-    assert_eq!(look(&folder, &["revive", "node", "--out", "free", DO_IT]).code, 0, "the root of a volume is empty");
+    assert_eq!(
+        (said.code, folder.list("other"), folder.read("other/log/notes")),
+        (2, vec!["log".into()], "precious".into())
+    );
+    assert_eq!(
+        look(&folder, &["revive", "node", "--out", "free", DO_IT]).code,
+        0,
+        "the root of a volume is empty"
+    );
 }
 
 #[test]
 fn the_new_cluster_needs_another_id() {
     let folder = node("revive-id", "wal-v1-segments");
-    let said = look(&folder, &["revive", "node", "--out", "new", "--cluster", "5869704807643611143", DO_IT]);
-    assert!(said.code == 2 && said.only_line().contains("expected another id than the old one"), "{said:?}");
+    let said = look(
+        &folder,
+        &["revive", "node", "--out", "new", "--cluster", "5869704807643611143", DO_IT],
+    );
+    assert!(
+        said.code == 2 && said.only_line().contains("expected another id than the old one"),
+        "{said:?}"
+    );
     assert!(!folder.path("new").exists());
 }
 
@@ -168,7 +208,10 @@ fn a_folder_in_use_is_refused() {
     lock.try_lock().unwrap();
     for dir in ["node", "node/log"] {
         let said = look(&folder, &["revive", dir, "--out", "new", DO_IT]);
-        assert_eq!((said.code, said.only_line()), (2, format!("{dir}: found a server running here, expected none").as_str()));
+        assert_eq!(
+            (said.code, said.only_line()),
+            (2, format!("{dir}: found a server running here, expected none").as_str())
+        );
     }
 }
 
@@ -178,15 +221,26 @@ fn a_damaged_log_is_refused_with_what_helps() {
     let folder = node("revive-damaged", "wal-v1-preallocated");
     change(&folder, 2, 512 + 20, 1);
     let said = look(&folder, &["revive", "node", "--out", "new", DO_IT]);
-    assert!(said.code == 17 && said.err.contains(SEGMENTS[2]) && said.err.contains("squall wal repair node"), "{said:?}");
-    assert_eq!(folder.squall(&["wal", "repair", "node", "--yes", "--discard-acknowledged"]).code, 0);
+    assert!(
+        said.code == 17
+            && said.err.contains(SEGMENTS[2])
+            && said.err.contains("squall wal repair node"),
+        "{said:?}"
+    );
+    assert_eq!(
+        folder.squall(&["wal", "repair", "node", "--yes", "--discard-acknowledged"]).code,
+        0
+    );
     assert_eq!(revive(&folder, &[]).code, 0);
 
     // The content of entry 6 is damaged. Only another member had it.
     let folder = node("revive-payload", "wal-v1-damaged-payload");
     let said = look(&folder, &["revive", "node", "--out", "new", DO_IT]);
     assert!(said.code == 17 && said.err.contains("found entry 6 of term 3 damaged"), "{said:?}");
-    assert!(said.err.contains("--discard-acknowledged") && !folder.path("new").exists(), "{said:?}");
+    assert!(
+        said.err.contains("--discard-acknowledged") && !folder.path("new").exists(),
+        "{said:?}"
+    );
     let said = revive(&folder, &["--discard-acknowledged"]);
     assert!(said.code == 0 && said.out.contains("everything up to entry 5 of term"), "{said:?}");
     assert_eq!(records(&folder).last(), Some(&("configuration".to_owned(), 6, 4)));
@@ -195,17 +249,23 @@ fn a_damaged_log_is_refused_with_what_helps() {
     let folder = node("revive-headless", "wal-v1-segments");
     fs::remove_file(folder.path("node/log/snap-0000000000000004-0000000000000001.data")).unwrap();
     let said = look(&folder, &["revive", "node", "--out", "new", DO_IT]);
-    assert!(said.code == 17 && said.err.contains("found no whole snapshot up to 4 or later"), "{said:?}");
+    assert!(
+        said.code == 17 && said.err.contains("found no whole snapshot up to 4 or later"),
+        "{said:?}"
+    );
 }
 
 /// A limit on the length of files simulates a full disk.
 #[test]
 fn nothing_is_left_of_a_folder_that_could_not_be_written() {
     let folder = node("revive-full", "wal-v1-segments");
-    let limited = format!("trap '' XFSZ; ulimit -f 1; exec \"$0\" wal revive node --out new {DO_IT}");
+    let limited =
+        format!("trap '' XFSZ; ulimit -f 1; exec \"$0\" wal revive node --out new {DO_IT}");
     let program = folder.command(&[]).get_program().to_owned();
     let mut shell = std::process::Command::new("sh");
-    let said = Said::new(&shell.current_dir(folder.path("")).args(["-c", &limited]).arg(program).output().unwrap());
+    let said = Said::new(
+        &shell.current_dir(folder.path("")).args(["-c", &limited]).arg(program).output().unwrap(),
+    );
     assert!(said.code == 2 && said.only_line().contains("new/unfinished/log/"), "{said:?}");
     assert!(!folder.path("new").exists());
 }
@@ -223,9 +283,17 @@ fn addresses() -> Peers {
 }
 
 /// A server that takes a snapshot every `entries` entries, and keeps no entry that one covers.
-async fn start(cluster: ClusterId, me: u64, voters: &[u64], peers: &Peers, folder: &Path, entries: u64) -> Server<Kv, Native> {
+async fn start(
+    cluster: ClusterId,
+    me: u64,
+    voters: &[u64],
+    peers: &Peers,
+    folder: &Path,
+    entries: u64,
+) -> Server<Kv, Native> {
     let members = Configuration::of_voters(voters.iter().copied().map(NodeId)).unwrap();
-    let mut raft = Config { initialize: !folder.exists(), ..Config::new(cluster, NodeId(me), members) };
+    let mut raft =
+        Config { initialize: !folder.exists(), ..Config::new(cluster, NodeId(me), members) };
     (raft.snapshots.entries, raft.snapshots.trailing_entries) = (entries, 0);
     // No leader changes on a busy machine.
     raft.timing.election_timeout_min_ns = 1_000 * MS;
@@ -256,7 +324,9 @@ async fn until(what: &str, mut holds: impl FnMut() -> bool) {
 async fn ask(servers: &[Server<Kv, Native>], request: Request) -> Reply {
     for turn in 0..12_000 {
         match servers[turn % servers.len()].call(request.clone()).await {
-            Reply::Refused(_) | Reply::Unknown => tokio::time::sleep(Duration::from_millis(10)).await,
+            Reply::Refused(_) | Reply::Unknown => {
+                tokio::time::sleep(Duration::from_millis(10)).await
+            }
             reply => return reply,
         }
     }
@@ -264,7 +334,8 @@ async fn ask(servers: &[Server<Kv, Native>], request: Request) -> Reply {
 }
 
 fn append(session: SessionId, sequence: u64) -> Request {
-    let command = Operation::Append { key: "k".into(), value: format!("{sequence},").into() }.encode();
+    let command =
+        Operation::Append { key: "k".into(), value: format!("{sequence},").into() }.encode();
     Request::Command { session, sequence, first_outstanding: sequence, command }
 }
 
@@ -274,16 +345,19 @@ async fn value(servers: &[Server<Kv, Native>]) -> Bytes {
     else {
         panic!("expected a value")
     };
-    let Some(Answer::Value(Some(value))) = Answer::decode(&output) else { panic!("found {output:?}, expected a value") };
+    let Some(Answer::Value(Some(value))) = Answer::decode(&output) else {
+        panic!("found {output:?}, expected a value")
+    };
     value
 }
 
 fn state(server: &Server<Kv, Native>) -> Option<(LogIndex, u64)> {
-    server.inspect(|node| node.applier().map(|applier| (applier.applied(), Applier::digest(applier))))
+    server
+        .inspect(|node| node.applier().map(|applier| (applier.applied(), Applier::digest(applier))))
 }
 
-/// Two of three members are lost. The third one continues as a new cluster, and gets a new member. One of the lost members returns
-/// after that.
+/// Two of three members are lost. The third one continues as a new cluster, and gets a new member.
+/// One of the lost members returns after that.
 async fn a_cluster_is_revived(test: &str, snapshot_entries: u64) {
     let (folder, peers) = (Folder::new(test), addresses());
     let path = |node: &str| folder.path(node);
@@ -291,12 +365,16 @@ async fn a_cluster_is_revived(test: &str, snapshot_entries: u64) {
     for (me, name) in [(1, "lost"), (2, "node"), (3, "returns")] {
         servers.push(start(OLD, me, &[1, 2, 3], &peers, &path(name), snapshot_entries).await);
     }
-    let Reply::Registered { session } = ask(&servers, Request::Register).await else { panic!("expected a session") };
+    let Reply::Registered { session } = ask(&servers, Request::Register).await else {
+        panic!("expected a session")
+    };
     for sequence in 1..=20 {
         assert!(matches!(ask(&servers, append(session, sequence)).await, Reply::Applied { .. }));
     }
-    until("that all have everything", || state(&servers[0]) == state(&servers[1]) && state(&servers[1]) == state(&servers[2]))
-        .await;
+    until("that all have everything", || {
+        state(&servers[0]) == state(&servers[1]) && state(&servers[1]) == state(&servers[2])
+    })
+    .await;
     let (before, written) = (state(&servers[1]), value(&servers).await);
     for server in servers {
         server.shutdown().await;
@@ -328,11 +406,19 @@ async fn a_cluster_is_revived(test: &str, snapshot_entries: u64) {
     assert!(matches!(joined, Reply::Changed { .. }), "{joined:?}");
     until("that the new member has everything", || state(&servers[0]) == state(&servers[1])).await;
 
-    let term = |server: &Server<Kv, Native>| server.inspect(|node| node.core().map(|core| core.hard_state().term));
+    let term = |server: &Server<Kv, Native>| {
+        server.inspect(|node| node.core().map(|core| core.hard_state().term))
+    };
     let before = term(&servers[0]);
     let old = start(OLD, 3, &[1, 2, 3], &peers, &path("returns"), snapshot_entries).await;
-    until("that the old member is refused", || servers.iter().all(|server| server.stats().strangers_refused > 2)).await;
-    assert_eq!((old.inspect(|node| node.core().and_then(|core| core.leader())), term(&servers[0])), (None, before));
+    until("that the old member is refused", || {
+        servers.iter().all(|server| server.stats().strangers_refused > 2)
+    })
+    .await;
+    assert_eq!(
+        (old.inspect(|node| node.core().and_then(|core| core.leader())), term(&servers[0])),
+        (None, before)
+    );
     ask(&servers, append(session, 22)).await;
     assert_eq!(value(&servers).await, [&written[..], b"21,22,"].concat());
     old.shutdown().await;

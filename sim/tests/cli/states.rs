@@ -47,12 +47,18 @@ fn a_state_stands_between_the_events_of_a_trace() {
     let trace = replay(&folder, &["--trace"]).out;
     let both = replay(&folder, &["--trace", "--state-at", "500ms"]).out;
     let lines: Vec<_> = both.lines().collect();
-    assert_eq!(lines.iter().copied().filter(|line| !is_state(line)).collect::<Vec<_>>(), trace.lines().collect::<Vec<_>>());
+    assert_eq!(
+        lines.iter().copied().filter(|line| !is_state(line)).collect::<Vec<_>>(),
+        trace.lines().collect::<Vec<_>>()
+    );
     let first = lines.iter().position(is_state).unwrap();
     let last = lines.iter().rposition(is_state).unwrap();
     assert!(lines[first..=last].iter().all(is_state), "{:?}", &lines[first..=last]);
     assert!(at_ns(lines[first - 1]) <= 500_000_000 && at_ns(lines[last + 1]) > 500_000_000);
-    assert_eq!(replay(&folder, &["--state-at", "500ms"]).out.lines().collect::<Vec<_>>(), lines[first..=last]);
+    assert_eq!(
+        replay(&folder, &["--state-at", "500ms"]).out.lines().collect::<Vec<_>>(),
+        lines[first..=last]
+    );
 }
 
 #[test]
@@ -77,7 +83,11 @@ fn number(line: &str) -> &str {
 /// The numbers of the causes that a line names.
 fn causes(line: &str) -> Vec<&str> {
     let causes = line.strip_suffix(')').and_then(|line| line.rsplit_once(" (because of #"));
-    causes.into_iter().flat_map(|(_, causes)| causes.split(", #")).map(|cause| cause.split(' ').next().unwrap()).collect()
+    causes
+        .into_iter()
+        .flat_map(|(_, causes)| causes.split(", #"))
+        .map(|cause| cause.split(' ').next().unwrap())
+        .collect()
 }
 
 #[test]
@@ -85,20 +95,35 @@ fn a_trace_names_the_decision_then_the_sync_that_let_a_message_go() {
     let folder = folder("causes");
     let trace = replay(&folder, &["--trace"]).out;
     let events: BTreeMap<_, _> = trace.lines().map(|line| (number(line), line)).collect();
-    let commits: BTreeSet<_> =
-        trace.lines().filter_map(|line| Some((at_ns(line), line.split_once(" n")?.1.split_once(" commits up to ")?.0))).collect();
+    let commits: BTreeSet<_> = trace
+        .lines()
+        .filter_map(|line| {
+            Some((at_ns(line), line.split_once(" n")?.1.split_once(" commits up to ")?.0))
+        })
+        .collect();
     let (mut acknowledged, mut told) = (0, 0);
     for line in trace.lines() {
         let causes = causes(line);
-        let Some((_, what)) = line.split_once(" n").filter(|_| !causes.is_empty()) else { continue };
+        let Some((_, what)) = line.split_once(" n").filter(|_| !causes.is_empty()) else {
+            continue;
+        };
         let node = what.split(' ').next().unwrap();
         if what.contains(" appended t") {
             let (first, second) = (events[causes[0]], events[causes[1]]);
-            assert!(first.contains(&format!(" n{node} <- n")) && first.contains(" append (#"), "{line}: {first}");
-            assert!(second.contains(&format!(" n{node} disk: ")) && second.ends_with(" done"), "{line}: {second}");
+            assert!(
+                first.contains(&format!(" n{node} <- n")) && first.contains(" append (#"),
+                "{line}: {first}"
+            );
+            assert!(
+                second.contains(&format!(" n{node} disk: ")) && second.ends_with(" done"),
+                "{line}: {second}"
+            );
             acknowledged += 1;
         } else if what.contains(" heartbeat t") {
-            assert!(causes.len() == 1 && commits.contains(&(at_ns(events[causes[0]]), node)), "{line}");
+            assert!(
+                causes.len() == 1 && commits.contains(&(at_ns(events[causes[0]]), node)),
+                "{line}"
+            );
             told += 1;
         }
     }

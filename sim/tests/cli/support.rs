@@ -11,7 +11,8 @@ use serde_json::Value;
 pub const SQUALL: &str = env!("CARGO_BIN_EXE_squall");
 
 /// A short scenario without its closing bracket.
-pub const BRIEF: &str = "// Two nodes of three are enough, and nothing goes wrong.\nScenario(\n    nodes: 3,\n    safety: \"600ms\",\n    clients: [Kv(count: 4)],\n";
+pub const BRIEF: &str = "// Two nodes of three are enough, and nothing goes wrong.\n\
+         Scenario(\n    nodes: 3,\n    safety: \"600ms\",\n    clients: [Kv(count: 4)],\n";
 
 /// [`BRIEF`] with additional lines.
 pub fn brief(more: &str) -> String {
@@ -48,7 +49,8 @@ impl Folder {
     /// The sorted names of the files in a subfolder.
     pub fn list(&self, below: &str) -> Vec<String> {
         let entries = fs::read_dir(self.0.join(below)).unwrap();
-        let mut names: Vec<_> = entries.map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
+        let mut names: Vec<_> =
+            entries.map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
         names.sort();
         names
     }
@@ -58,7 +60,8 @@ impl Folder {
         self.program(SQUALL, arguments)
     }
 
-    /// Any program, such as a shell that starts `squall`. The seed of the tests replaces those that `squall` would draw.
+    /// Any program, such as a shell that starts `squall`. The seed of the tests replaces those that
+    /// `squall` would draw.
     pub fn program(&self, program: &str, arguments: &[&str]) -> Command {
         let mut command = Command::new(program);
         command.current_dir(&self.0).args(arguments);
@@ -72,7 +75,8 @@ impl Folder {
     }
 }
 
-/// Waits until a process is in the middle of its work. A fixed sleep would be too short on a busy machine.
+/// Waits until a process is in the middle of its work. A fixed sleep would be too short on a busy
+/// machine.
 #[expect(clippy::disallowed_methods, reason = "waits for a real process")]
 pub fn wait_until_busy(child: &Child) {
     /// In hundredths of a second. The program needs far less to reach its first run.
@@ -104,7 +108,11 @@ pub struct Said {
 impl Said {
     pub fn new(output: &Output) -> Self {
         let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).unwrap();
-        Self { code: output.status.code().unwrap_or(-1), out: text(&output.stdout), err: text(&output.stderr) }
+        Self {
+            code: output.status.code().unwrap_or(-1),
+            out: text(&output.stdout),
+            err: text(&output.stderr),
+        }
     }
 
     /// The last line of standard output as JSON.

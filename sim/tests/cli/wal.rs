@@ -1,4 +1,5 @@
-//! `squall wal`: its output on golden logs, whole and damaged. It changes only what it was told to change.
+//! `squall wal`: its output on golden logs, whole and damaged. It changes only what it was told to
+//! change.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -18,7 +19,8 @@ pub const SEGMENTS: [&str; 3] = [
 /// The number of the boot that wrote the segments.
 const BOOT: &str = "squall boot 3 crc32c 24692f19\n";
 
-/// A server's folder, `node`, that contains a golden log, and the snapshot that covers its purged head.
+/// A server's folder, `node`, that contains a golden log, and the snapshot that covers its purged
+/// head.
 pub fn node(test: &str, golden: &str) -> Folder {
     let folder = Folder::new(test);
     for golden in [golden, "snap-v1"] {
@@ -74,20 +76,36 @@ fn a_log_in_order_is_shown_segment_by_segment() {
         let said = look(&folder, &["inspect", dir, "--json"]);
         let found = said.json();
         assert_eq!((said.code, said.err.as_str()), (0, ""), "{said:?}");
-        assert_eq!(found["identity"], json!({ "cluster": 0x5175_616c_6c00_0007_u64, "node": 2, "incarnation": 1 }));
+        assert_eq!(
+            found["identity"],
+            json!({ "cluster": 0x5175_616c_6c00_0007_u64, "node": 2, "incarnation": 1 })
+        );
         assert_eq!(found["running"], json!(false));
-        let files: Vec<_> =
-            found["segments"].as_array().unwrap().iter().map(|segment| segment["file"].as_str().unwrap()).collect();
+        let files: Vec<_> = found["segments"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .map(|segment| segment["file"].as_str().unwrap())
+            .collect();
         assert_eq!(files, SEGMENTS, "oldest first");
         let middle = &found["segments"][1];
-        assert_eq!((&middle["previous"], &middle["sealed_by"]), (&json!("0000000300000004"), &json!("0000000300000006")));
-        assert_eq!((&middle["base"], &middle["reserved_bytes"], &middle["pieces"]), (&json!(6), &json!(0), &json!([])));
+        assert_eq!(
+            (&middle["previous"], &middle["sealed_by"]),
+            (&json!("0000000300000004"), &json!("0000000300000006"))
+        );
+        assert_eq!(
+            (&middle["base"], &middle["reserved_bytes"], &middle["pieces"]),
+            (&json!(6), &json!(0), &json!([]))
+        );
         let boot = &found["boot"];
         assert_eq!(
             (&boot["outcome"], &boot["term"], &boot["vote"], &boot["does"]),
             (&json!("accepts"), &json!(3), &json!(1), &json!([]))
         );
-        assert_eq!((&boot["purged"], &boot["entries"], &boot["last"]), (&json!({ "index": 4, "term": 1 }), &json!(4), &json!(8)));
+        assert_eq!(
+            (&boot["purged"], &boot["entries"], &boot["last"]),
+            (&json!({ "index": 4, "term": 1 }), &json!(4), &json!(8))
+        );
     }
     let said = look(&folder, &["inspect", "node"]);
     assert_eq!(
@@ -105,18 +123,30 @@ fn a_log_in_order_is_shown_segment_by_segment() {
 fn every_record_is_shown_if_wanted() {
     let folder = node("wal-records", "wal-v1-damaged-payload");
     let said = look(&folder, &["inspect", "node", "--json", "--records"]);
-    let lines: Vec<Value> = said.out.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+    let lines: Vec<Value> =
+        said.out.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     let (survey, frames) = lines.split_last().unwrap();
     assert_eq!(survey["totals"]["frames"], json!(frames.len()));
     let numbers: Vec<_> = frames.iter().map(|frame| frame["frame"].as_u64().unwrap()).collect();
     assert!(numbers.is_sorted(), "oldest first: {numbers:?}");
-    let records: Vec<_> = frames.iter().flat_map(|frame| frame["records"].as_array().unwrap()).collect();
+    let records: Vec<_> =
+        frames.iter().flat_map(|frame| frame["records"].as_array().unwrap()).collect();
     assert_eq!(survey["totals"]["records"], json!(records.len()));
-    let damaged: Vec<_> = records.iter().filter(|record| record["intact"] == json!(false)).collect();
-    assert_eq!(damaged, [&&json!({ "kind": "command", "index": 6, "term": 3, "payload_bytes": 1600, "intact": false })]);
+    let damaged: Vec<_> =
+        records.iter().filter(|record| record["intact"] == json!(false)).collect();
+    assert_eq!(
+        damaged,
+        [&&json!({
+            "kind": "command", "index": 6, "term": 3, "payload_bytes": 1600, "intact": false
+        })]
+    );
     let text = look(&folder, &["inspect", "node", "--records"]);
     assert_eq!(text.out.lines().filter(|line| line.contains("  frame ")).count(), records.len());
-    assert!(text.out.contains("command        index 6  term 3  1600 bytes  DAMAGED"), "{}", text.out);
+    assert!(
+        text.out.contains("command        index 6  term 3  1600 bytes  DAMAGED"),
+        "{}",
+        text.out
+    );
 }
 
 #[test]
@@ -124,7 +154,11 @@ fn a_damaged_payload_is_exit_17_and_repair_leaves_it_to_the_peers() {
     let folder = node("wal-payload", "wal-v1-damaged-payload");
     let said = look(&folder, &["inspect", "node"]);
     assert_eq!(said.code, 17, "{said:?}");
-    assert!(said.out.contains("a peer must send 1 entry again, because of damage: 6 of term 3"), "{}", said.out);
+    assert!(
+        said.out.contains("a peer must send 1 entry again, because of damage: 6 of term 3"),
+        "{}",
+        said.out
+    );
     let said = look(&folder, &["repair", "node", "--yes"]);
     assert_eq!(said.code, 0, "{said:?}");
     assert!(said.out.contains("there is nothing to do"), "{}", said.out);
@@ -136,7 +170,11 @@ fn a_torn_tail_is_overwritten_as_a_boot_would_and_kept() {
     let newest = format!("node/log/{}", SEGMENTS[2]);
     let torn = fs::read(folder.path(&newest)).unwrap();
     let said = look(&folder, &["inspect", "node", "--json"]);
-    assert_eq!((said.code, &said.json()["boot"]["torn_bytes"]), (0, &json!(1536)), "what a power loss leaves is no damage");
+    assert_eq!(
+        (said.code, &said.json()["boot"]["torn_bytes"]),
+        (0, &json!(1536)),
+        "what a power loss leaves is no damage"
+    );
     assert_eq!(said.json()["segments"][2]["unwritten_frames"], json!(1));
     let said = look(&folder, &["repair", "node"]);
     assert!(said.code == 0 && said.err.contains("--yes"), "{said:?}");
@@ -152,7 +190,8 @@ fn a_torn_tail_is_overwritten_as_a_boot_would_and_kept() {
     assert!(again.code == 0 && again.out.contains("there is nothing to do"), "{again:?}");
 }
 
-/// Damage in a frame that another one follows, and in the header of the newest segment. The repaired log ends before it.
+/// Damage in a frame that another one follows, and in the header of the newest segment. The
+/// repaired log ends before it.
 #[test]
 fn damage_is_cut_off_only_if_that_is_said_in_full() {
     let newest = SEGMENTS[2];
@@ -163,7 +202,12 @@ fn damage_is_cut_off_only_if_that_is_said_in_full() {
             format!("{newest}.from-512"),
             SEGMENTS.to_vec(),
         ),
-        (40, "the file header does not match its checksum", format!("{}.from-3072", SEGMENTS[1]), SEGMENTS[..2].to_vec()),
+        (
+            40,
+            "the file header does not match its checksum",
+            format!("{}.from-3072", SEGMENTS[1]),
+            SEGMENTS[..2].to_vec(),
+        ),
     ];
     for (at, what, copy, mut left) in cases {
         let folder = node("wal-damage", "wal-v1-preallocated");
@@ -171,11 +215,20 @@ fn damage_is_cut_off_only_if_that_is_said_in_full() {
         let damaged = all(&folder);
         let said = look(&folder, &["inspect", "node"]);
         assert!(said.code == 17 && said.out.contains(what), "{}", said.out);
-        assert!(said.out.contains("a boot would refuse this log, and change nothing: "), "{}", said.out);
-        for arguments in [&["repair", "node"][..], &["repair", "node", "--yes"], &["repair", "node", "--discard-acknowledged"]] {
+        assert!(
+            said.out.contains("a boot would refuse this log, and change nothing: "),
+            "{}",
+            said.out
+        );
+        for arguments in [
+            &["repair", "node"][..],
+            &["repair", "node", "--yes"],
+            &["repair", "node", "--discard-acknowledged"],
+        ] {
             let said = look(&folder, arguments);
             assert!(
-                said.code == 17 && said.out.contains("WARNING: acknowledged entries and votes may be lost"),
+                said.code == 17
+                    && said.out.contains("WARNING: acknowledged entries and votes may be lost"),
                 "{arguments:?}: {said:?}"
             );
             assert!(said.err.starts_with("nothing was changed"), "{said:?}");
@@ -193,7 +246,10 @@ fn damage_is_cut_off_only_if_that_is_said_in_full() {
         let kept = fs::read(folder.path(&format!("node/cut-1/{copy}"))).unwrap();
         let from: usize = from.parse().unwrap();
         let (before, _) = &damaged[&folder.path(&format!("node/log/{file}")).display().to_string()];
-        assert!(before[from..from + kept.len()] == kept && before[from + kept.len()..].iter().all(|byte| *byte == 0));
+        assert!(
+            before[from..from + kept.len()] == kept
+                && before[from + kept.len()..].iter().all(|byte| *byte == 0)
+        );
         assert!(folder.read("node/cut-1/why.txt").contains("does not match its checksum"));
         let said = look(&folder, &["inspect", "node", "--json"]);
         let boot = &said.json()["boot"];
@@ -209,7 +265,12 @@ fn what_is_no_log_is_taken_out_without_loss_and_unfinished_files_stay() {
     folder.write("node/log/notes-2.txt", "precious");
     let said = look(&folder, &["inspect", "node", "--json"]);
     assert_eq!((said.code, &said.json()["boot"]["file"]), (17, &json!("notes-2.txt")));
-    let whats: Vec<_> = said.json()["others"].as_array().unwrap().iter().map(|other| other["what"].clone()).collect();
+    let whats: Vec<_> = said.json()["others"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|other| other["what"].clone())
+        .collect();
     assert_eq!(whats, ["unknown", "snapshot", "unfinished"]);
     let said = folder.squall(&["wal", "repair", "node/log", "--yes"]);
     assert_eq!(said.code, 0, "{said:?}");
@@ -227,10 +288,17 @@ fn while_a_server_runs_it_is_looked_at_and_not_touched() {
     lock.try_lock().unwrap();
     let said = look(&folder, &["inspect", "node", "--json"]);
     assert_eq!((said.code, &said.json()["running"]), (0, &json!(true)));
-    assert!(look(&folder, &["inspect", "node/log"]).out.contains("a server runs here, so the picture may be moving"));
+    assert!(
+        look(&folder, &["inspect", "node/log"])
+            .out
+            .contains("a server runs here, so the picture may be moving")
+    );
     for dir in ["node", "node/log"] {
         let said = look(&folder, &["repair", dir, "--yes"]);
-        assert_eq!((said.code, said.only_line()), (2, format!("{dir}: found a server running here, expected none").as_str()));
+        assert_eq!(
+            (said.code, said.only_line()),
+            (2, format!("{dir}: found a server running here, expected none").as_str())
+        );
     }
 }
 
@@ -258,7 +326,8 @@ fn no_lock_is_made_by_looking() {
     assert_eq!(folder.list("node"), ["boot", "log"]);
 }
 
-/// A start would refuse these folders, so the inspection reports them. The new number is above every number in the log.
+/// A start would refuse these folders, so the inspection reports them. The new number is above
+/// every number in the log.
 #[test]
 fn a_boot_number_that_is_missing_or_damaged_or_too_small_is_replaced() {
     for (boot, reason) in [
@@ -275,12 +344,25 @@ fn a_boot_number_that_is_missing_or_damaged_or_too_small_is_replaced() {
         }
         let said = look(&folder, &["inspect", "node", "--json"]);
         let found = said.json();
-        assert_eq!((said.code, &found["boot"]["reason"]), (if reason.is_null() { 0 } else { 17 }, &reason), "{said:?}");
-        assert_eq!((&found["folder"]["greatest_boot"], found["folder"]["faults"].as_array().unwrap().len()), (&json!(3), 1));
+        assert_eq!(
+            (said.code, &found["boot"]["reason"]),
+            (if reason.is_null() { 0 } else { 17 }, &reason),
+            "{said:?}"
+        );
+        assert_eq!(
+            (
+                &found["folder"]["greatest_boot"],
+                found["folder"]["faults"].as_array().unwrap().len()
+            ),
+            (&json!(3), 1)
+        );
         let log = if reason.is_null() { &found["boot"] } else { &found["boot"]["then"] };
         assert_eq!((&log["outcome"], &log["last"]), (&json!("accepts"), &json!(8)));
         let said = look(&folder, &["repair", "node"]);
-        assert!(said.out.contains("write boot number 1048579") && said.err.contains("--yes"), "{said:?}");
+        assert!(
+            said.out.contains("write boot number 1048579") && said.err.contains("--yes"),
+            "{said:?}"
+        );
         let said = folder.squall(&["wal", "repair", "node", "--yes"]);
         assert!(said.code == 0 && said.out.contains("a boot accepts the log now"), "{said:?}");
         assert!(folder.read("node/boot").starts_with("squall boot 1048579 "));
@@ -326,11 +408,23 @@ fn copies_that_cannot_be_written_are_told_before_anything_changes() {
     let mut command = folder.command(&[]);
     let program = command.get_program().to_owned();
     command = std::process::Command::new("sh");
-    let said = Said::new(&command.current_dir(folder.path("")).args(["-c", limited]).arg(program).output().unwrap());
-    assert!(said.code == 2 && said.err.contains("nothing was changed") && said.err.contains("--keep-in"), "{said:?}");
+    let said = Said::new(
+        &command.current_dir(folder.path("")).args(["-c", limited]).arg(program).output().unwrap(),
+    );
+    assert!(
+        said.code == 2
+            && said.err.contains("nothing was changed")
+            && said.err.contains("--keep-in"),
+        "{said:?}"
+    );
     assert!(all(&folder).keys().eq(before.keys()), "nothing is left of the copies");
     let said = folder.squall(&["wal", "repair", "node", "--yes", "--keep-in", "nowhere"]);
-    assert!(said.code == 2 && said.err.contains("nowhere/cut-1: ") && said.err.contains("nothing was changed"), "{said:?}");
+    assert!(
+        said.code == 2
+            && said.err.contains("nowhere/cut-1: ")
+            && said.err.contains("nothing was changed"),
+        "{said:?}"
+    );
     folder.write("room/empty", "");
     let said = folder.squall(&["wal", "repair", "node", "--yes", "--keep-in", "room"]);
     assert_eq!((said.code, folder.list("room/cut-1").len()), (0, 2), "{said:?}");
@@ -342,12 +436,23 @@ fn the_next_command_can_be_pasted_whatever_the_folder_is_called() {
         let folder = node("wal-names", "wal-v1-torn-tail");
         fs::rename(folder.path("node"), folder.path(name)).unwrap();
         let said = folder.squall(&["wal", "repair", "--", name]);
-        let (_, command) = said.err.split_once("--yes does it: ").unwrap_or_else(|| panic!("{said:?}"));
+        let (_, command) =
+            said.err.split_once("--yes does it: ").unwrap_or_else(|| panic!("{said:?}"));
         let program = folder.command(&[]).get_program().to_owned();
         let typed = format!("squall() {{ \"$PROGRAM\" \"$@\"; }}\n{command}");
         let mut shell = std::process::Command::new("bash");
-        let said = Said::new(&shell.current_dir(folder.path("")).env("PROGRAM", program).args(["-c", &typed]).output().unwrap());
-        assert!(said.code == 0 && said.out.contains("a boot accepts the log now"), "{name:?}: {typed}: {said:?}");
+        let said = Said::new(
+            &shell
+                .current_dir(folder.path(""))
+                .env("PROGRAM", program)
+                .args(["-c", &typed])
+                .output()
+                .unwrap(),
+        );
+        assert!(
+            said.code == 0 && said.out.contains("a boot accepts the log now"),
+            "{name:?}: {typed}: {said:?}"
+        );
     }
 }
 
@@ -356,7 +461,11 @@ fn a_reader_that_goes_away_changes_neither_the_repair_nor_the_exit_code() {
     let folder = node("wal-pipe", "wal-v1-damaged-payload");
     let unheard = |arguments: &[&str]| {
         let mut command = folder.command(arguments);
-        let mut child = command.stdout(std::process::Stdio::piped()).stderr(std::process::Stdio::piped()).spawn().unwrap();
+        let mut child = command
+            .stdout(std::process::Stdio::piped())
+            .stderr(std::process::Stdio::piped())
+            .spawn()
+            .unwrap();
         drop((child.stdout.take(), child.stderr.take()));
         child.wait().unwrap().code()
     };
@@ -368,15 +477,21 @@ fn a_reader_that_goes_away_changes_neither_the_repair_nor_the_exit_code() {
     assert_eq!(folder.read("node/cut-1/notes-2.txt"), "precious");
 }
 
-/// A log that names the lost snapshot also names the members, so the node can ask them for another one.
+/// A log that names the lost snapshot also names the members, so the node can ask them for another
+/// one.
 #[test]
 fn a_log_without_its_snapshot_is_accepted_if_a_leader_can_send_one() {
     for (golden, code) in [("wal-v1-snapshot", 0), ("wal-v1-segments", 17)] {
         let folder = node(&format!("lost-snapshot-{code}"), golden);
         assert_eq!(look(&folder, &["inspect", "node"]).code, 0);
-        fs::remove_file(folder.path("node/log/snap-0000000000000004-0000000000000001.data")).unwrap();
+        fs::remove_file(folder.path("node/log/snap-0000000000000004-0000000000000001.data"))
+            .unwrap();
         let said = look(&folder, &["inspect", "node"]);
-        assert_eq!((said.code, said.out.contains("one must come from a peer")), (code, code == 0), "{said:?}");
+        assert_eq!(
+            (said.code, said.out.contains("one must come from a peer")),
+            (code, code == 0),
+            "{said:?}"
+        );
         assert_eq!(look(&folder, &["repair", "node"]).code, code);
     }
 }

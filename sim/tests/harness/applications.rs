@@ -1,4 +1,5 @@
-//! An application on handles: `tend`, tasks, rules, clients, service code and versions, each with a mistake.
+//! An application on handles: `tend`, tasks, rules, clients, service code and versions, each with a
+//! mistake.
 
 use std::process::ExitCode;
 use std::time::Duration;
@@ -33,7 +34,8 @@ impl<const VERSION: u32> Machine for Total<VERSION> {
         assert!(mistake() != "term" || at.term.0 == 1, "a new term");
         self.unsaved += u64::from(mistake() == "unsaved");
         self.unanswered = self.unsaved;
-        self.total += u64::from(add) * u64::from(if mistake() == "version" { VERSION } else { at.version });
+        self.total +=
+            u64::from(add) * u64::from(if mistake() == "version" { VERSION } else { at.version });
         self.total
     }
 
@@ -100,7 +102,9 @@ impl Replicated for Database {
 async fn careless(raft: Raft<Queue, Sim>, command: Command, _: Context) -> Result<Answer, Failure> {
     let hasty = raft.within(Duration::from_millis(60));
     if matches!(command, Command::Count) && mistake() == "local" && raft.status().is_leader() {
-        return raft.read_with(Consistency::Local, |queue| queue.query(command).expect("a query")).await;
+        return raft
+            .read_with(Consistency::Local, |queue| queue.query(command).expect("a query"))
+            .await;
     }
     if matches!(command, Command::Ack(_)) && mistake() == "deadlock" {
         std::future::pending::<()>().await;
@@ -111,7 +115,9 @@ async fn careless(raft: Raft<Queue, Sim>, command: Command, _: Context) -> Resul
             drop(hasty.apply(command).await);
             Err(unknown)
         }
-        (Err(unknown @ Failure::Unknown { .. }), "retry", _) => Ok(raft.apply(command).await.map_err(|_| unknown)?.answer),
+        (Err(unknown @ Failure::Unknown { .. }), "retry", _) => {
+            Ok(raft.apply(command).await.map_err(|_| unknown)?.answer)
+        }
         (Err(_), "denial", _) => Err(Failure::Stopped),
         (result, ..) => Ok(result?.answer),
     }
@@ -133,25 +139,37 @@ pub fn main(system: &str) -> ExitCode {
     };
     match system {
         "app" => jobs::storm().main(),
-        "app-alone" => jobs::storm().rule("at most one worker acts", |acting: &[Acting]| acting.len() <= 1).main(),
+        "app-alone" => jobs::storm()
+            .rule("at most one worker acts", |acting: &[Acting]| acting.len() <= 1)
+            .main(),
         "app-client" => queue.without("Push").client("Own", counts_on_its_job).main(),
         "app-without" => queue.without("Expire").check("known", (), knows).main(),
         "app-internal" => queue.internal("Expire").check("known", (), knows).main(),
         "app-acked" => queue
             .check("no ack", (), |(), command, answer| {
-                if matches!((command, answer), (Command::Ack(_), Answer::Done)) { Err("one is done".to_owned()) } else { Ok(()) }
+                if matches!((command, answer), (Command::Ack(_), Answer::Done)) {
+                    Err("one is done".to_owned())
+                } else {
+                    Ok(())
+                }
             })
             .main(),
         "app-service" => queue.service(careless).main(),
-        "app-useless" => total.client("Audit", async |_, _| Err(Failure::Invalid("a wrong name".to_owned()))).main(),
-        "app-unwritable" => queue
-            .service(
-                async |raft, it, cx| {
-                    if matches!(it, Command::Count) { careless(raft, it, cx).await } else { Err(Failure::Stopped) }
-                },
-            )
+        "app-useless" => total
+            .client("Audit", async |_, _| Err(Failure::Invalid("a wrong name".to_owned())))
             .main(),
-        "app-database" => Storm::<Database>::on_disk("database", |_| Ok::<_, String>(Database)).main(),
+        "app-unwritable" => queue
+            .service(async |raft, it, cx| {
+                if matches!(it, Command::Count) {
+                    careless(raft, it, cx).await
+                } else {
+                    Err(Failure::Stopped)
+                }
+            })
+            .main(),
+        "app-database" => {
+            Storm::<Database>::on_disk("database", |_| Ok::<_, String>(Database)).main()
+        }
         "app-task" => total
             .task("Sweep", async |_, _| Err(Failure::Stopped))
             .rule("swept", |_: &[u8]| false)
@@ -159,14 +177,18 @@ pub fn main(system: &str) -> ExitCode {
             .main(),
         "app-total" => total.main(),
         "app-bare" => total.bare_nodes().main(),
-        "app-rules" => total.invariant("small", |it| it.total < 9).invariant("other", |it| it.total != 4).main(),
+        "app-rules" => total
+            .invariant("small", |it| it.total < 9)
+            .invariant("other", |it| it.total != 4)
+            .main(),
         "app-upgrade" => total.upgrade_from(Storm::<Total<1>>::new()).main(),
         "app-stranger" => total.upgrade_from(queue).main(),
         other => panic!("no system {other}"),
     }
 }
 
-const CUT: &str = r#"faults: [(when: At("1s"), lasts: "800ms", what: Cut(OneWay(from: Others, to: Leader)))],"#;
+const CUT: &str =
+    r#"faults: [(when: At("1s"), lasts: "800ms", what: Cut(OneWay(from: Others, to: Leader)))],"#;
 
 const FIND: &str = "squall run --seeds 999 --jobs 1 --fail-fast --shrink 0";
 
@@ -185,27 +207,50 @@ pub fn the_queue_of_the_guide_passes_and_shows_its_own_things() {
         assert!(squeezed(guide).contains(&squeezed(paragraph)), "the guide lacks:\n{paragraph}");
     }
     let package = Package::new("app", "");
-    let scenario = guide.split("```ron\n").nth(1).and_then(|rest| rest.split("```").next()).expect("a scenario");
+    let scenario = guide
+        .split("```ron\n")
+        .nth(1)
+        .and_then(|rest| rest.split("```").next())
+        .expect("a scenario");
     std::fs::write(package.0.join("scenarios/brief.ron"), scenario).expect("a file");
     package.run(("app", ""), "", 0);
     package.run(("app", ""), "squall run handles/recovery --seeds 3", 0);
-    let said = package.run(("app", ""), "squall replay scenarios/brief.ron --seed 1 --trace --state-at 1900ms", 0);
-    has(&said, &["has the state (waiting: [", "logs INFO harness::jobs: expires receipt=", "holds `Acting { term: ", "`Push`"]);
+    let said = package.run(
+        ("app", ""),
+        "squall replay scenarios/brief.ron --seed 1 --trace --state-at 1900ms",
+        0,
+    );
+    has(
+        &said,
+        &[
+            "has the state (waiting: [",
+            "logs INFO harness::jobs: expires receipt=",
+            "holds `Acting { term: ",
+            "`Push`",
+        ],
+    );
     assert!(!said.contains("b\""), "{said}");
 }
 
 pub fn a_rule_across_members_finds_a_deposed_worker() {
-    let said = package("app-alone", &CUT.replace("OneWay(from: Others, to: Leader)", "Isolate(Leader)")).run(
-        ("app-alone", ""),
-        FIND,
-        10,
+    let said =
+        package("app-alone", &CUT.replace("OneWay(from: Others, to: Leader)", "Isolate(Leader)"))
+            .run(("app-alone", ""), FIND, 10);
+    has(
+        &said,
+        &[
+            "\"at most one worker acts\" is violated",
+            "these facts break the rule: `Acting { term: ",
+        ],
     );
-    has(&said, &["\"at most one worker acts\" is violated", "these facts break the rule: `Acting { term: "]);
 }
 
 pub fn the_record_of_an_async_client_shrinks() {
     let (package, system) = (package("app-client", ""), ("app-client", ""));
-    has(&package.run(system, "", 101), &["Queue panics in a client: its job is gone", "shrunk to: 1 node,", "2 operations"]);
+    has(
+        &package.run(system, "", 101),
+        &["Queue panics in a client: its job is gone", "shrunk to: 1 node,", "2 operations"],
+    );
     let replay = format!("squall replay {}", package.record());
     has(&package.run(system, &replay, 12), &["`@Own "]);
     has(&package.run(("app", ""), &replay, 2), &["it has no client \"Own\""]);
@@ -214,10 +259,16 @@ pub fn the_record_of_an_async_client_shrinks() {
 pub fn service_code_must_keep_the_promises_of_apply() {
     let package = package("app-service", CUT);
     package.run(("app-service", ""), "", 0);
-    has(&package.run(("app-service", "retry"), FIND, 10), &["takes effect twice", " carries out `"]);
+    has(
+        &package.run(("app-service", "retry"), FIND, 10),
+        &["takes effect twice", " carries out `"],
+    );
     has(&package.run(("app-service", "denial"), FIND, 10), &["excludes that"]);
     has(&package.run(("app-service", "deadlock"), FIND, 11), &["has not returned from `Ack("]);
-    let paused = self::package("app-paused", &CUT.replace("Cut(OneWay(from: Others, to: Leader))", "Pause(Leader)"));
+    let paused = self::package(
+        "app-paused",
+        &CUT.replace("Cut(OneWay(from: Others, to: Leader))", "Pause(Leader)"),
+    );
     has(&paused.run(("app-service", "local"), FIND, 10), &["no state in that time"]);
 }
 
@@ -226,21 +277,37 @@ pub fn two_versions_meet() {
     package.run(("app-upgrade", ""), "", 0);
     // An old member cannot read a query of version 2, which is no mistake.
     package.run(("app-upgrade", "query"), "squall run --seeds 20", 0);
-    has(&package.run(("app-upgrade", "version"), FIND, 10), &["differ in their answers to `", "they run different versions"]);
-    has(&package.run(("app-stranger", ""), "", 2), &["found an old version named Queue, expected Total"]);
+    has(
+        &package.run(("app-upgrade", "version"), FIND, 10),
+        &["differ in their answers to `", "they run different versions"],
+    );
+    has(
+        &package.run(("app-stranger", ""), "", 2),
+        &["found an old version named Queue, expected Total"],
+    );
 }
 
 pub fn terms_are_real_unless_bare_nodes_serve() {
     let package = package("app-term", CUT);
     has(&package.run(("app-total", "term"), FIND, 12), &["Total panics in `apply`: a new term"]);
-    has(&package.run(("app-total", "tokio"), "squall run --seed 1", 0), &["cannot be simulated", "1 of 1 run had bare nodes"]);
-    let said = package.run(("app-bare", "term"), "squall replay scenarios/brief.ron --seed 1 --kind client --state-at 1s", 0);
+    has(
+        &package.run(("app-total", "tokio"), "squall run --seed 1", 0),
+        &["cannot be simulated", "1 of 1 run had bare nodes"],
+    );
+    let said = package.run(
+        ("app-bare", "term"),
+        "squall replay scenarios/brief.ron --seed 1 --kind client --state-at 1s",
+        0,
+    );
     has(&said, &["has the state (total: ", "this run has bare nodes"]);
     assert!(!said.contains("b\""), "{said}");
 }
 
 pub fn replicas_differ_in_a_field_that_no_answer_shows() {
-    has(&package("app-field", "").run(("app-total", "unsaved"), FIND, 10), &["a copy from a snapshot", "`unanswered` is "]);
+    has(
+        &package("app-field", "").run(("app-total", "unsaved"), FIND, 10),
+        &["a copy from a snapshot", "`unanswered` is "],
+    );
     let fields = r#"engine: (snapshot_entries: 5), faults: [(when: At("1s"), lasts: "50ms", what: Kill(Follower))],"#;
     has(
         &package("app-field", fields).run(("app-total", "unsaved"), FIND, 10),
@@ -254,14 +321,18 @@ pub fn an_open_record_excuses_only_its_own_rule() {
     let path = package.0.join(package.record());
     let text = std::fs::read_to_string(&path).expect("a record");
     std::fs::write(&path, text.replace("status: New", "status: Open(\"known\")")).expect("a file");
-    let said = package.run(system, "squall hunt --runs 8 --seed 1 --shrink 0 --out new --known seeds", 10);
+    let said =
+        package.run(system, "squall hunt --runs 8 --seed 1 --shrink 0 --out new --known seeds", 10);
     has(&said, &["\"small\"", "\"other\"", "recorded in seeds/"]);
 }
 
 pub fn a_check_need_not_know_an_operation_that_is_left_out() {
     let package = package("app-without", "");
     for (mistake, code) in [("", 10), ("panic", 12)] {
-        has(&package.run(("app-without", mistake), "squall run --seeds 8", 0), &["it is left out", "name it by `internal`"]);
+        has(
+            &package.run(("app-without", mistake), "squall run --seeds 8", 0),
+            &["it is left out", "name it by `internal`"],
+        );
         has(&package.run(("app-internal", mistake), FIND, code), &["it is left out"]);
     }
 }
@@ -272,5 +343,8 @@ pub fn a_record_with_a_renamed_field_of_an_answer_is_refused() {
     let path = package.0.join(package.record());
     let text = std::fs::read_to_string(&path).expect("a record");
     std::fs::write(&path, text.replace("Job.receipt", "Job.ticket")).expect("a file");
-    has(&package.run(system, "seeds", 101), &["no answer has $Take.Job.ticket now", "$Take.Job.receipt"]);
+    has(
+        &package.run(system, "seeds", 101),
+        &["no answer has $Take.Job.ticket now", "$Take.Job.receipt"],
+    );
 }

@@ -55,15 +55,22 @@ impl Machine for Queue {
                 self.waiting = self.waiting.checked_sub(1)?;
                 let n = at.index.0 * 1_009;
                 self.workers.insert(n, worker);
-                let (text, id, pair) = (format!("r{n}"), Uuid::from_u128(n.into()), Pair(n + 1, n + 2));
+                let (text, id, pair) =
+                    (format!("r{n}"), Uuid::from_u128(n.into()), Pair(n + 1, n + 2));
                 return Some(Reply::Jobs(vec![(n, text, id, pair)]));
             }
             Work::Number(n) => n,
-            Work::Text { who, proof } => proof.strip_prefix('r')?.parse().ok().filter(|n| self.workers.get(n) == Some(&who))?,
+            Work::Text { who, proof } => proof
+                .strip_prefix('r')?
+                .parse()
+                .ok()
+                .filter(|n| self.workers.get(n) == Some(&who))?,
             Work::Id(id) => id.as_u128().try_into().ok()?,
             Work::Pair(Pair(one, two)) if two == one.wrapping_add(1) => one.wrapping_sub(1),
             // Half a receipt gets a refusal of its own.
-            Work::Pair(Pair(one, _)) => return self.workers.get(&one.wrapping_sub(1)).map(|_| Reply::Torn),
+            Work::Pair(Pair(one, _)) => {
+                return self.workers.get(&one.wrapping_sub(1)).map(|_| Reply::Torn);
+            }
         };
         assert!(mistake() != "twice" || !self.done.contains(&receipt), "it is done twice");
         self.workers.remove(&receipt)?;
@@ -136,8 +143,18 @@ impl Machine for Last {
 }
 
 /// Parts of commands that must be drawn.
-const SHAPES: [&str; 10] =
-    ["Object {", "Array [", "hidden: Some", "limit: Some", ": true", "[Number", "Point", "Adjacent(None", "Peer", "@"];
+const SHAPES: [&str; 10] = [
+    "Object {",
+    "Array [",
+    "hidden: Some",
+    "limit: Some",
+    ": true",
+    "[Number",
+    "Point",
+    "Adjacent(None",
+    "Peer",
+    "@",
+];
 
 #[derive(Default, Serialize, Deserialize)]
 struct Store {
@@ -161,7 +178,11 @@ impl Machine for Store {
         match (edit, mistake()) {
             (Edit::Add(key, add), mistake) => {
                 self.additions += 1;
-                let is_met = [("empty", key.is_empty()), ("long", key.len() > 255), ("deep", self.additions > 24)];
+                let is_met = [
+                    ("empty", key.is_empty()),
+                    ("long", key.len() > 255),
+                    ("deep", self.additions > 24),
+                ];
                 assert!(!is_met.contains(&(mistake, true)), "too {mistake}");
                 let sum = self.sums.entry(key).or_default();
                 *sum = if mistake == "overflow" { *sum + add } else { sum.wrapping_add(add) };
@@ -186,10 +207,16 @@ impl Machine for Store {
 
 /// The `main` of a user's test target.
 pub fn main(system: &str) -> ExitCode {
-    let mark = |storm: Storm<Last>, part| storm.mark(part, move |shape, ()| format!("{shape:?}").contains(part));
+    let mark = |storm: Storm<Last>, part| {
+        storm.mark(part, move |shape, ()| format!("{shape:?}").contains(part))
+    };
     match system {
         "receipts" => Storm::<Queue>::new().main(),
-        "shapes" => SHAPES.into_iter().fold(Storm::new(), mark).example(Address("me@here".to_owned())).main(),
+        "shapes" => SHAPES
+            .into_iter()
+            .fold(Storm::new(), mark)
+            .example(Address("me@here".to_owned()))
+            .main(),
         "no-example" => Storm::<Last>::new().main(),
         "store" => Storm::<Store>::new().main(),
         "maps" => Storm::<crate::maps::Queues>::new().main(),
@@ -201,7 +228,8 @@ pub fn most_receipts_are_valid_in_each_form() {
     let said = Package::new("receipts", "").run(("receipts", ""), "squall run --json", 0);
     let json: Value = serde_json::from_str(said.lines().next().expect("a line")).expect("JSON");
     for operation in ["Number", "Text", "Id", "Pair"] {
-        let [valid, refused] = ["Some(Done)", "None"].map(|kind| json["answers"][operation][kind].as_u64().expect(&said));
+        let [valid, refused] = ["Some(Done)", "None"]
+            .map(|kind| json["answers"][operation][kind].as_u64().expect(&said));
         has(&said, &[&format!("  {operation}: Some(Done) {valid}, None {refused}")]);
     }
 }
@@ -215,13 +243,22 @@ pub fn a_record_with_a_stale_receipt_shrinks_and_replays() {
     has(&package.run(broken, &format!("squall replay {}", package.record()), 12), &["done twice"]);
     package.run(("receipts", ""), "seeds", 0);
     std::fs::write(&path, text.replace("spent else", "spnt else")).expect("a file");
-    has(&package.run(broken, "seeds", 101), &["found `spnt`, expected own, other, spent or a number"]);
+    has(
+        &package.run(broken, "seeds", 101),
+        &["found `spnt`, expected own, other, spent or a number"],
+    );
 }
 
 pub fn types_that_serde_does_not_describe_are_drawn() {
     let package = Package::new("shapes", &format!("sometimes: {SHAPES:?},"));
-    has(&package.run(("shapes", ""), "squall run --seeds 4", 0), &["  no-fields: () ", "  mail: () "]);
-    has(&package.run(("no-example", ""), "", 2), &["the operation mail cannot be drawn", "is enough: add `.example(value)`"]);
+    has(
+        &package.run(("shapes", ""), "squall run --seeds 4", 0),
+        &["  no-fields: () ", "  mail: () "],
+    );
+    has(
+        &package.run(("no-example", ""), "", 2),
+        &["the operation mail cannot be drawn", "is enough: add `.example(value)`"],
+    );
 }
 
 pub fn plain_bugs_are_found() {
@@ -231,7 +268,10 @@ pub fn plain_bugs_are_found() {
         has(&package.run(("store", mistake), run, 12), &["Store panics in `apply`", mistake]);
     }
     package.run(("store", "placeholder"), "brief --exact", 0);
-    has(&package.run(("store", "query"), "brief --exact", 101), &["for `Get(", "`query` answers {", "shrunk to"]);
+    has(
+        &package.run(("store", "query"), "brief --exact", 101),
+        &["for `Get(", "`query` answers {", "shrunk to"],
+    );
 }
 
 pub fn the_order_of_a_hash_map_counts_only_if_it_decides() {

@@ -14,5 +14,7 @@ pub const DEMANDS: [(&str, &str, i32); 7] = [
 ];
 
 pub fn scenario(demand: &str, faults: &str) -> String {
-    format!(r#"Scenario(nodes: 3, safety: "3s", clients: [Kv(count: 4)], faults: [{faults}], {demand})"#)
+    format!(
+        r#"Scenario(nodes: 3, safety: "3s", clients: [Kv(count: 4)], faults: [{faults}], {demand})"#
+    )
 }

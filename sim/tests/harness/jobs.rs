@@ -88,7 +88,9 @@ async fn worker(raft: Raft<Queue, Sim>, cx: Context) -> Result<(), Failure> {
         let status = raft.status();
         if status.is_leader() {
             let _acting = cx.hold(Acting { term: status.term.0 });
-            let Answer::Job { job, receipt } = raft.apply(Command::Take).await?.answer else { continue };
+            let Answer::Job { job, receipt } = raft.apply(Command::Take).await?.answer else {
+                continue;
+            };
             cx.sleep(Duration::from_millis(cx.draw().between(1, 200))).await;
             if raft.apply(Command::Ack(receipt)).await?.answer == Answer::Done {
                 cx.tell(Finished(job));
@@ -120,7 +122,9 @@ async fn serve<E: Env>(raft: Raft<Queue, E>, command: Command) -> Result<Answer,
 pub fn storm() -> Storm<Queue> {
     Storm::<Queue>::new()
         .internal("Expire")
-        .invariant("no job is lost", |queue| queue.waiting.len() + queue.taken.len() + queue.done == queue.pushed)
+        .invariant("no job is lost", |queue| {
+            queue.waiting.len() + queue.taken.len() + queue.done == queue.pushed
+        })
         .mark("expired", |command, _| matches!(command, Command::Expire(_)))
         .task("worker", worker)
         .rule("at most one worker acts in a term", last_is_new::<Acting>)

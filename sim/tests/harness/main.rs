@@ -1,4 +1,5 @@
-//! The test target of a user, as a user meets it. This program starts itself as that target, in a folder of its own.
+//! The test target of a user, as a user meets it. This program starts itself as that target, in a
+//! folder of its own.
 
 mod any_protocol;
 mod applications;
@@ -44,7 +45,11 @@ impl Package {
     /// The command that starts the target.
     fn command(&self, (system, mistake): (&str, &str), arguments: &str) -> Command {
         let mut command = Command::new(std::env::current_exe().expect("this program"));
-        command.args(arguments.split_whitespace()).current_dir(&self.0).env(SYSTEM, system).env(systems::MISTAKE, mistake);
+        command
+            .args(arguments.split_whitespace())
+            .current_dir(&self.0)
+            .env(SYSTEM, system)
+            .env(systems::MISTAKE, mistake);
         // Only the shortest runs try their records with other seeds.
         command.env("BUG", mistake).env("SQUALL_RETRY", if system == "lone" { "1" } else { "0" });
         // The failures of this one need not become minimal, which would take long.
@@ -59,7 +64,8 @@ impl Package {
     }
 
     fn record(&self) -> String {
-        let files = Vec::from_iter(std::fs::read_dir(self.0.join("seeds")).expect("a record").flatten());
+        let files =
+            Vec::from_iter(std::fs::read_dir(self.0.join("seeds")).expect("a record").flatten());
         assert_eq!(files.len(), 1);
         format!("seeds/{}", files[0].file_name().display())
     }
@@ -84,12 +90,19 @@ fn has(said: &str, parts: &[&str]) {
 const SOUND: (&str, &str) = ("plain", "");
 
 fn a_failure_is_recorded_replayed_and_a_regression_test_from_then_on() {
-    let (package, broken, fixed) = (Package::new("life", ""), ("invariant", "wrong"), ("invariant", ""));
+    let (package, broken, fixed) =
+        (Package::new("life", ""), ("invariant", "wrong"), ("invariant", ""));
     let said = package.run(broken, "", 101);
     let record = package.record();
     let again = format!("again: cargo test -p squall-sim --test harness -- squall replay {record}");
-    has(&said, &["in Sum, `Add(3)` of client", "breaks the invariant \"a multiple of three\"", &again]);
-    has(&package.run(broken, &format!("squall replay {record}"), 10), &["as recorded", "a multiple of three"]);
+    has(
+        &said,
+        &["in Sum, `Add(3)` of client", "breaks the invariant \"a multiple of three\"", &again],
+    );
+    has(
+        &package.run(broken, &format!("squall replay {record}"), 10),
+        &["as recorded", "a multiple of three"],
+    );
     has(&package.run(broken, "seeds", 101), &[&again]);
     has(&said, &["shrunk to: 1 node,", "begins `Add(3)`"]);
     package.run(broken, &format!("squall report {record} --branches 2"), 0);
@@ -98,7 +111,10 @@ fn a_failure_is_recorded_replayed_and_a_regression_test_from_then_on() {
     // The fix changes the trace, which is no nondeterminism.
     assert!(!package.run(fixed, &format!("squall replay {record}"), 0).contains("recorded"));
     has(&package.run(fixed, "", 0), &["2 passed"]);
-    has(&package.run(fixed, "--list --format terse", 0), &["brief: test", &format!("{record}: test")]);
+    has(
+        &package.run(fixed, "--list --format terse", 0),
+        &["brief: test", &format!("{record}: test")],
+    );
 
     has(
         &package.run(("other", ""), &format!("squall replay {record}"), 2),
@@ -106,24 +122,43 @@ fn a_failure_is_recorded_replayed_and_a_regression_test_from_then_on() {
     );
     has(
         &package.run(("other", ""), "", 0),
-        &["1 passed", "1 ignored", r#"of "Sum" and this target tests "Other""#, r#"`system: "Other"`"#],
+        &[
+            "1 passed",
+            "1 ignored",
+            r#"of "Sum" and this target tests "Other""#,
+            r#"`system: "Other"`"#,
+        ],
     );
-    has(&package.run(("other", ""), "--list --format terse --ignored", 0), &[&format!("{record}: test")]);
-    let refused =
-        squall_sim::seeds::record::Record::read(&package.0.join(&record)).expect_err("it is not of the key-value store");
+    has(
+        &package.run(("other", ""), "--list --format terse --ignored", 0),
+        &[&format!("{record}: test")],
+    );
+    let refused = squall_sim::seeds::record::Record::read(&package.0.join(&record))
+        .expect_err("it is not of the key-value store");
     has(&refused.to_string(), &["of the system Sum, expected one of Squall's key-value store"]);
 
     let text = std::fs::read_to_string(package.0.join(&record)).expect("a record");
-    std::fs::write(package.0.join(&record), text.replacen("Put(\"Add(", "Put(\"Plus(", 1)).expect("a file");
+    std::fs::write(package.0.join(&record), text.replacen("Put(\"Add(", "Put(\"Plus(", 1))
+        .expect("a file");
     has(&package.run(fixed, "seeds", 101), &["`op` \"Plus(", "expected a command of Sum"]);
 }
 
 fn a_drawn_seed_is_printed_and_repeats_the_tests() {
     let package = Package::new("drawn", "");
     let mut command = package.command(("invariant", "wrong"), "brief --exact");
-    let said = finish(command.env_remove("SQUALL_SEED").env("SQUALL_SEEDS", "50").env("SQUALL_SHRINK", "0"), 101);
-    let seed = said.split_once("SQUALL_SEED=").and_then(|(_, rest)| rest.split_once(" repeats them")).expect("a seed").0;
-    has(&finish(command.env("SQUALL_SEED", seed), 101), &[&format!("recorded in {}", package.record())]);
+    let said = finish(
+        command.env_remove("SQUALL_SEED").env("SQUALL_SEEDS", "50").env("SQUALL_SHRINK", "0"),
+        101,
+    );
+    let seed = said
+        .split_once("SQUALL_SEED=")
+        .and_then(|(_, rest)| rest.split_once(" repeats them"))
+        .expect("a seed")
+        .0;
+    has(
+        &finish(command.env("SQUALL_SEED", seed), 101),
+        &[&format!("recorded in {}", package.record())],
+    );
 }
 
 fn an_open_record_postpones_its_cause_and_no_other() {
@@ -132,46 +167,84 @@ fn an_open_record_postpones_its_cause_and_no_other() {
     let path = package.0.join(package.record());
     let text = std::fs::read_to_string(&path).expect("a record");
     std::fs::write(&path, text.replace("status: New", "status: Open(\"later\")")).expect("a file");
-    has(&package.run(broken, "", 0), &["1 passed; 0 failed; 1 ignored", "brief is skipped, because it fails with the cause"]);
+    has(
+        &package.run(broken, "", 0),
+        &["1 passed; 0 failed; 1 ignored", "brief is skipped, because it fails with the cause"],
+    );
     has(&package.run(broken, "--list --format terse --ignored", 0), &["brief: test"]);
 
     // With this scenario, the same build fails in another way.
     package.scenario(r#"never: ["read_confirmed_by_round"], operations: (Add: 0, Get: 1),"#);
-    has(&finish(package.command(broken, "").env("SQUALL_SHRINK", "0"), 101), &["1 passed; 1 failed; 0 ignored"]);
+    has(
+        &finish(package.command(broken, "").env("SQUALL_SHRINK", "0"), 101),
+        &["1 passed; 1 failed; 0 ignored"],
+    );
 }
 
 fn a_model_judges_the_answers() {
-    has(&Package::new("model", "").run(("model", "wrong"), "", 101), &["linearizability", "`Add(3)`", "but the model answers"]);
+    has(
+        &Package::new("model", "").run(("model", "wrong"), "", 101),
+        &["linearizability", "`Add(3)`", "but the model answers"],
+    );
 }
 
 fn a_sound_state_machine_passes_under_faults() {
     let package = Package::new("sound", "");
-    package.run(SOUND, "squall run impatient-clients snapshots/any snapshots/none evicted-sessions --seed 1", 0);
+    package.run(
+        SOUND,
+        "squall run impatient-clients snapshots/any snapshots/none evicted-sessions --seed 1",
+        0,
+    );
     has(&package.run(("bytes", ""), "", 0), &["single-node", "2 passed"]);
     package.run(SOUND, "squall hunt --runs 8 --seed 1", 0);
-    has(&package.run(SOUND, "squall crashpoints scenarios/brief.ron --seed 1 --every 25", 0), &["all well"]);
-    has(&package.run(SOUND, "squall diff scenarios/brief.ron@1 scenarios/brief.ron@2", 1), &["the first difference"]);
+    has(
+        &package.run(SOUND, "squall crashpoints scenarios/brief.ron --seed 1 --every 25", 0),
+        &["all well"],
+    );
+    has(
+        &package.run(SOUND, "squall diff scenarios/brief.ron@1 scenarios/brief.ron@2", 1),
+        &["the first difference"],
+    );
     has(&package.run(SOUND, "squall --nocapture", 0), &["1 filtered out"]);
 }
 
 fn mistakes_in_the_code_are_named_as_the_users() {
     let package = Package::new("mistakes", "");
     let fails = |mistake| package.run(("plain", mistake), "brief --exact", 101);
-    has(&fails("panic"), &["brief seed 1", "Sum panics in `apply`: three is too much at sim/tests/harness/systems.rs"]);
-    let hunted = package.run(("plain", "panic"), "squall hunt --runs 2 --seed 1 --shrink 0 --out new --json", 12);
+    has(
+        &fails("panic"),
+        &[
+            "brief seed 1",
+            "Sum panics in `apply`: three is too much at sim/tests/harness/systems.rs",
+        ],
+    );
+    let hunted = package.run(
+        ("plain", "panic"),
+        "squall hunt --runs 2 --seed 1 --shrink 0 --out new --json",
+        12,
+    );
     has(&hunted, &["panic: at sim/tests/harness/systems.rs:"]);
     for mistake in ["clock", "map"] {
-        has(&fails(mistake), &["brief seed 1: nondeterminism", "look at Sum: it must use no clock", "applies"]);
+        has(
+            &fails(mistake),
+            &["brief seed 1: nondeterminism", "look at Sum: it must use no clock", "applies"],
+        );
     }
     has(
         &package.run(("plain", "unsaved"), "squall run snapshots/any --seed 1 --shrink 0", 10),
         &["look at Sum", "#[serde(skip)]"],
     );
-    has(&package.run(("misspelt", ""), "", 2), &["found `without(\"Rest\")`, expected one of Add, Reset, Get"]);
+    has(
+        &package.run(("misspelt", ""), "", 2),
+        &["found `without(\"Rest\")`, expected one of Add, Reset, Get"],
+    );
 }
 
 fn an_endless_loop_is_named_as_the_users() {
-    has(&Package::new("loop", "").run(("plain", "loop"), "", 101), &["brief seed 1", "Sum hangs in `apply`"]);
+    has(
+        &Package::new("loop", "").run(("plain", "loop"), "", 101),
+        &["brief seed 1", "Sum hangs in `apply`"],
+    );
 }
 
 fn scenario_files_give_weights_and_demand_marks() {
@@ -185,37 +258,67 @@ fn scenario_files_give_weights_and_demand_marks() {
     let said = package.run(SOUND, "squall run", 15);
     has(&said, &["brief is vacuous: huge never happened"]);
     for (fields, expected) in [
-        ("operations: (Ad: 1),", "2:14: found `Ad`, expected one of the operations Add, Reset, Get; did you mean \"Add\"?"),
+        (
+            "operations: (Ad: 1),",
+            "2:14: found `Ad`, expected one of the operations Add, Reset, Get; did you mean \
+             \"Add\"?",
+        ),
         ("operations: (Add: -1),", "2:19: found `-1`, expected a weight from 0 to"),
         ("operations: (Add: 1, Add: 2),", "2:22: found `Add`, expected each operation once"),
         ("operations: (Add: 0),", "2:13: found `(`, expected weights such as (Add: 3)"),
         ("operations: 7,", "2:13: found `7`, expected weights"),
-        ("sometimes: [\"larg\"],", "2:13: found `\"larg\"`, expected a mark of the engine, or one of large, huge"),
+        (
+            "sometimes: [\"larg\"],",
+            "2:13: found `\"larg\"`, expected a mark of the engine, or one of large, huge",
+        ),
         ("operations: (Add: 1), nods: 3,", "2:23: found unknown field `nods`"),
     ] {
         package.scenario(fields);
         has(&package.run(SOUND, "squall run", 2), &[expected]);
-        has(&package.run(SOUND, "squall scenario lint scenarios", 2), &[expected.split_once(": ").expect("a place").1]);
+        has(
+            &package.run(SOUND, "squall scenario lint scenarios", 2),
+            &[expected.split_once(": ").expect("a place").1],
+        );
     }
 }
 
 const LONE: (&str, &str) = ("lone", "");
 
-const CRASHES: &str = r#"faults: [(when: At("100ms"), every: "120ms", lasts: "30ms", what: PowerLoss(Leader))],"#;
+const CRASHES: &str =
+    r#"faults: [(when: At("100ms"), every: "120ms", lasts: "30ms", what: PowerLoss(Leader))],"#;
 
 fn a_protocol_that_loses_a_write_is_recorded_and_passes_once_it_is_fixed() {
-    let package = Package::new("protocol", &format!(r#"{CRASHES} sometimes: ["recovered", "leader_power_lost"],"#));
+    let package = Package::new(
+        "protocol",
+        &format!(r#"{CRASHES} sometimes: ["recovered", "leader_power_lost"],"#),
+    );
     has(
         &package.run(("lone", "memory"), "squall run --seed 1 --shrink 0", 10),
         &["linearizability is violated", "check history: "],
     );
     let replay = format!("squall replay {}", package.record());
     has(
-        &package.run(("lone", "memory"), &format!("squall shrink {} --out short.ron", package.record()), 0),
+        &package.run(
+            ("lone", "memory"),
+            &format!("squall shrink {} --out short.ron", package.record()),
+            0,
+        ),
         &["1 fault, 2 operations"],
     );
-    let said = package.run(("lone", "memory"), &format!("{replay} --kind Ping --kind node --state-at 90ms"), 10);
-    has(&said, &["as recorded", "n1 -> n2 Ping(", "n1 is leader of epoch 1", "n1 is Lone { store: Store({"]);
+    let said = package.run(
+        ("lone", "memory"),
+        &format!("{replay} --kind Ping --kind node --state-at 90ms"),
+        10,
+    );
+    has(
+        &said,
+        &[
+            "as recorded",
+            "n1 -> n2 Ping(",
+            "n1 is leader of epoch 1",
+            "n1 is Lone { store: Store({",
+        ],
+    );
     package.run(LONE, &replay, 0);
     has(&package.run(SOUND, &replay, 2), &["of the system Lone, expected one of the system Sum"]);
     package.run(LONE, "squall run --seeds 20", 0);
@@ -225,9 +328,15 @@ fn a_protocol_that_loses_a_write_is_recorded_and_passes_once_it_is_fixed() {
 
 fn a_protocol_that_cannot_be_cloned_meets_all_commands_and_faults_of_its_journal() {
     let package = Package::new("commands", CRASHES);
-    has(&package.run(LONE, "squall crashpoints scenarios/brief.ron --seed 1 --every 9", 0), &["all well"]);
+    has(
+        &package.run(LONE, "squall crashpoints scenarios/brief.ron --seed 1 --every 9", 0),
+        &["all well"],
+    );
     package.run(LONE, "squall hunt --runs 8 --seed 1", 0);
-    has(&package.run(LONE, "squall diff scenarios/brief.ron@1 scenarios/brief.ron@2", 1), &["the first difference"]);
+    has(
+        &package.run(LONE, "squall diff scenarios/brief.ron@1 scenarios/brief.ron@2", 1),
+        &["the first difference"],
+    );
     has(&package.run(LONE, "squall run --arena madsim", 2), &["possible values: world"]);
     package.scenario(
         r#"network: (duplicate_ppm: 200_000), sometimes: ["halted_node_came_back"],
@@ -242,15 +351,29 @@ fn a_protocol_that_cannot_be_cloned_meets_all_commands_and_faults_of_its_journal
 
 fn faults_that_a_protocol_cannot_meet_are_counted() {
     let faults = r#"faults: [(when: At("99ms"), what: Pause(Any)), (when: At("99ms"), what: WipeDisk(Node(1)))],"#;
-    let package = Package::new("cannot", &format!("network: (loss_ppm: 1_000_000), engine: (lease_reads: true), {faults}"));
+    let package = Package::new(
+        "cannot",
+        &format!("network: (loss_ppm: 1_000_000), engine: (lease_reads: true), {faults}"),
+    );
     let said = package.run(LONE, "squall run --seeds 2 --strict", 0);
-    has(&said, &["brief asked for what Lone cannot do: lease_reads 2, loss 2, pause 2, wipe_disk 2", "4 checkers ran"]);
+    has(
+        &said,
+        &[
+            "brief asked for what Lone cannot do: lease_reads 2, loss 2, pause 2, wipe_disk 2",
+            "4 checkers ran",
+        ],
+    );
 }
 
 fn mistakes_in_a_protocol_are_named() {
     let package = Package::new("protocol-mistakes", "");
     for (mistake, code, expected) in [
-        ("panic", 12, "Lone panics in `request`: node 1 sends to itself, expected another node at sim/tests/harness/"),
+        (
+            "panic",
+            12,
+            "Lone panics in `request`: node 1 sends to itself, expected another node at \
+             sim/tests/harness/",
+        ),
         ("clock", 13, "look at Lone: it must use no clock"),
         ("silent", 11, "check settling: 12s after the faults have ended, "),
         ("refuses", 11, "no write that began after the healing is answered"),
@@ -259,14 +382,21 @@ fn mistakes_in_a_protocol_are_named() {
     ] {
         has(&package.run(("lone", mistake), "squall run --seed 1", code), &[expected]);
     }
-    has(&Package::new("no-leader", CRASHES).run(("lone", "modest"), "", 101), &["expected a call of `io.leads`"]);
+    has(
+        &Package::new("no-leader", CRASHES).run(("lone", "modest"), "", 101),
+        &["expected a call of `io.leads`"],
+    );
     has(&package.run(("lone", "loop"), "squall run --seed 1", 16), &["Lone hangs in `request`"]);
 }
 
 fn a_rate_shrinks_to_a_single_message_and_a_hunt_excuses_its_open_record() {
-    let (package, echo) = (Package::new("echo", "network: (duplicate_ppm: 900_000),"), ("lone", "echo"));
+    let (package, echo) =
+        (Package::new("echo", "network: (duplicate_ppm: 900_000),"), ("lone", "echo"));
     has(&package.run(echo, "squall run --seed 1", 10), &["fails: an echo"]);
-    let (path, hunt) = (package.0.join(package.record()), "squall hunt --runs 8 --seed 1 --shrink 0 --out new --known seeds");
+    let (path, hunt) = (
+        package.0.join(package.record()),
+        "squall hunt --runs 8 --seed 1 --shrink 0 --out new --known seeds",
+    );
     let text = std::fs::read_to_string(&path).expect("a record");
     assert!(text.contains("fate: Twice(") && !text.contains("duplicate_ppm"), "{text}");
     package.run(echo, hunt, 10);
@@ -285,11 +415,21 @@ fn a_known_stale_read_hides_no_other_one() {
     let text = std::fs::read_to_string(&path).expect("a record");
     std::fs::write(&path, text.replace("status: New", "status: Open(\"theirs\")")).expect("a file");
     let hunt = format!("{hunt} --known seeds --out new");
-    has(&package.run(forgets, &hunt, 0), &["known from seeds/", "1 of 1 run ended at a known cause"]);
-    package.run(forgets, &hunt.replace("--known seeds", &format!("brief --known {}", package.record())), 0);
+    has(
+        &package.run(forgets, &hunt, 0),
+        &["known from seeds/", "1 of 1 run ended at a known cause"],
+    );
+    package.run(
+        forgets,
+        &hunt.replace("--known seeds", &format!("brief --known {}", package.record())),
+        0,
+    );
     // The second mistake needs more keys, and no crash.
-    std::fs::write(package.0.join("scenarios/brief.ron"), r#"Scenario(nodes: 3, safety: "1s", clients: [Kv(keys: 5)])"#)
-        .expect("a file");
+    std::fs::write(
+        package.0.join("scenarios/brief.ron"),
+        r#"Scenario(nodes: 3, safety: "1s", clients: [Kv(keys: 5)])"#,
+    )
+    .expect("a file");
     has(&package.run(forgets, &hunt, 10), &["the leader gives a wrong answer to a read"]);
 }
 
@@ -300,11 +440,15 @@ fn a_record_whose_trace_has_changed_goes_on_guarding() {
     package.run(shifted, &format!("squall replay {record}"), 0);
     let said = package.run(shifted, &record, 101);
     has(&said, &["its trace has changed, so its plan was tried with", "bad luck"]);
-    let again = said.lines().find_map(|line| line.strip_prefix("  again: ")?.split_once(" -- ")).expect("a command");
+    let again = said
+        .lines()
+        .find_map(|line| line.strip_prefix("  again: ")?.split_once(" -- "))
+        .expect("a command");
     package.run(shifted, again.1, 10);
     has(&package.run(LONE, &record, 0), &["other seeds; the failure has not come back"]);
     let text = std::fs::read_to_string(package.0.join(&record)).expect("a record");
-    std::fs::write(package.0.join(&record), text.replace("status: New", "status: Open(\"later\")")).expect("a file");
+    std::fs::write(package.0.join(&record), text.replace("status: New", "status: Open(\"later\")"))
+        .expect("a file");
     has(&package.run(shifted, &record, 0), &["so it is still open"]);
 }
 
@@ -313,14 +457,18 @@ fn a_raft_with_drawn_ids_passes_and_gets_orders() {
     let package = Package::new("raft", faults);
     package.run(("raft", ""), "squall run --strict", 0);
     let runs = squall_effort::pick(8, 60);
-    let hunt = format!("squall hunt stray-messages quiet-healing members/any disks/lost-promises --runs {runs} --seed 1");
+    let hunt = format!(
+        "squall hunt stray-messages quiet-healing members/any disks/lost-promises --runs {runs} \
+         --seed 1"
+    );
     package.run(("raft", ""), &hunt, 0);
 }
 
 fn a_removed_node_of_a_raft_returns_empty() {
     let package = Package::new("raft-rejoins", "");
     let faults = r#"faults: [(when: At("600ms"), lasts: "10ms", what: Renew(Any))], sometimes: ["member_renewed"]"#;
-    package.write(&format!(r#"Scenario(nodes: 3, safety: "2s", clients: [Kv(count: 1)], {faults})"#));
+    package
+        .write(&format!(r#"Scenario(nodes: 3, safety: "2s", clients: [Kv(count: 1)], {faults})"#));
     package.run(("raft", ""), "squall run --strict --seeds 20", 0);
     let trace = package.run(("raft", ""), "squall replay brief --seed 1 --trace", 0);
     let (_, after) = trace.split_once("is replaced by an empty one").expect("a new disk");
@@ -330,13 +478,20 @@ fn a_removed_node_of_a_raft_returns_empty() {
 fn a_healthy_quorum_of_a_raft_must_serve_beside_a_lasting_fault() {
     let package = Package::new("raft-outage", "");
     let faults = r#"faults: [(when: At("1s"), what: Cut(Isolate(Leader)))]"#;
-    package.write(&format!(r#"Scenario(nodes: 3, safety: "7s", clients: [Kv(count: 1)], {faults})"#));
+    package
+        .write(&format!(r#"Scenario(nodes: 3, safety: "7s", clients: [Kv(count: 1)], {faults})"#));
     package.run(("raft", ""), "squall run", 0);
-    has(&package.run(("raft", "trusting"), "squall run --shrink 0", 11), &["check outages: there is no leader, though a quorum"]);
+    has(
+        &package.run(("raft", "trusting"), "squall run --shrink 0", 11),
+        &["check outages: there is no leader, though a quorum"],
+    );
 }
 
 fn mistakes_in_a_raft_are_named() {
-    let package = Package::new("raft-mistakes", r#"faults: [(when: At("1ms"), what: QuietHealing(NoWrites))],"#);
+    let package = Package::new(
+        "raft-mistakes",
+        r#"faults: [(when: At("1ms"), what: QuietHealing(NoWrites))],"#,
+    );
     for (mistake, code, expected) in [
         ("unannounced", 10, "expected `recovered` as its first report"),
         ("unelected", 10, "with the votes of the nodes [], expected a quorum"),
@@ -344,7 +499,10 @@ fn mistakes_in_a_raft_are_named() {
         ("skips", 10, "are in different states after applying index"),
         ("lazy", 11, "node 1 has committed up to index"),
     ] {
-        has(&package.run(("raft", mistake), "squall hunt --runs 16 --seed 1 --shrink 0", code), &[expected]);
+        has(
+            &package.run(("raft", mistake), "squall hunt --runs 16 --seed 1 --shrink 0", code),
+            &[expected],
+        );
     }
 }
 
@@ -418,8 +576,10 @@ fn main() -> ExitCode {
         verdicts::only_an_unfinished_upgrade_excuses_refused_commands,
         verdicts::the_healing_finishes_an_upgrade,
     ];
-    // Two tests mostly wait for a limit. This runner does not read the variable that lets others run meanwhile.
+    // Two tests mostly wait for a limit. This runner does not read the variable that lets others
+    // run meanwhile.
     let mut arguments = Arguments::from_args();
-    arguments.test_threads = arguments.test_threads.or_else(|| std::env::var("RUST_TEST_THREADS").ok()?.parse().ok());
+    arguments.test_threads =
+        arguments.test_threads.or_else(|| std::env::var("RUST_TEST_THREADS").ok()?.parse().ok());
     libtest_mimic::run(&arguments, trials).exit_code()
 }

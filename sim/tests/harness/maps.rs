@@ -1,4 +1,5 @@
-//! Maps whose type serde does not show. Ordered ones keep their order, and runs with hashed ones repeat.
+//! Maps whose type serde does not show. Ordered ones keep their order, and runs with hashed ones
+//! repeat.
 #![expect(clippy::disallowed_types, reason = "users have hash maps")]
 
 use std::{collections, fmt};
@@ -13,7 +14,10 @@ use crate::Package;
 type Hashed = collections::HashMap<String, u8>;
 
 /// Writes a map as most crates do.
-fn one_by_one<'a, S: Serializer>(mut all: impl ExactSizeIterator<Item = (&'a String, &'a u8)>, to: S) -> Result<S::Ok, S::Error> {
+fn one_by_one<'a, S: Serializer>(
+    mut all: impl ExactSizeIterator<Item = (&'a String, &'a u8)>,
+    to: S,
+) -> Result<S::Ok, S::Error> {
     let mut map = to.serialize_map(Some(all.len()))?;
     all.try_for_each(|(key, value)| map.serialize_entry(key, value))?;
     map.end()
@@ -87,7 +91,8 @@ impl Machine for Queues {
             (queue.len() > 4).then(|| queue.remove(0).1)
         });
         let sizes = || Hashed::from_iter(self.plain.0.iter().cloned());
-        self.hashed = (Flat { map: sizes() }, HashMap(sizes()).into(), Some(Tagged::Sizes(sizes())));
+        self.hashed =
+            (Flat { map: sizes() }, HashMap(sizes()).into(), Some(Tagged::Sizes(sizes())));
         oldest
     }
 }

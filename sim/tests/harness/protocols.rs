@@ -47,7 +47,11 @@ impl Protocol for Lone {
         match mistake() {
             "lost" => io.redirect(request.id, Some(9)),
             _ if io.me() != 1 => io.redirect(request.id, Some(1)),
-            "memory and k5" if matches!(&request.operation, Operation::Get { key } if key == "k5") => {
+            "memory and k5"
+                if matches!(
+                    &request.operation, Operation::Get { key } if key == "k5"
+                ) =>
+            {
                 io.answer(request.id, Answer::Value(None))
             }
             "memory" | "memory and k5" => self.written(request, io),
@@ -66,7 +70,11 @@ impl Protocol for Lone {
     }
 
     fn timer(&mut self, io: &mut Io<'_, Self>) {
-        let now = if mistake() == "clock" { std::time::UNIX_EPOCH.elapsed().expect("a clock") } else { io.now() };
+        let now = if mistake() == "clock" {
+            std::time::UNIX_EPOCH.elapsed().expect("a clock")
+        } else {
+            io.now()
+        };
         io.send_to_all(Ping(now.as_nanos()));
         io.wake_after(Duration::from_millis(100));
     }

@@ -1,6 +1,8 @@
-//! Our own `RawNode` under the storm, in the way of any other Raft. So it also meets ids that are not 1 to n.
+//! Our own `RawNode` under the storm, in the way of any other Raft. So it also meets ids that are
+//! not 1 to n.
 //!
-//! The bench of `ci/engines` has this module too. Each parent supplies an encoding, and the name of a planted mistake.
+//! The bench of `ci/engines` has this module too. Each parent supplies an encoding, and the name of
+//! a planted mistake.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -43,21 +45,35 @@ impl Protocol for Node {
     const DEDUPLICATES: bool = true;
     const REJOINS: bool = true;
     const IDS: Ids = Ids::Any;
-    const SETTINGS: &'static [&'static str] = &["heartbeat", "snapshot_entries", "trailing_entries"];
+    const SETTINGS: &'static [&'static str] =
+        &["heartbeat", "snapshot_entries", "trailing_entries"];
 
     fn start(records: Vec<Value>, io: &mut Io<'_, Self>) -> Self {
         let mut disk = MemStorage::default();
-        let parts = records.iter().flat_map(|record| decoded::<Vec<Part>>(record.as_bytes().expect("bytes")));
+        let parts = records
+            .iter()
+            .flat_map(|record| decoded::<Vec<Part>>(record.as_bytes().expect("bytes")));
         parts.for_each(|part| part.put_into(&mut disk, io));
         let raw = match records.is_empty() {
             true => RawNode::start(config(io), io.random()).expect("valid settings"),
-            false => RawNode::restart(&disk, LogIndex(0), io.random()).expect("a storage with a start"),
+            false => {
+                RawNode::restart(&disk, LogIndex(0), io.random()).expect("a storage with a start")
+            }
         };
         if mistake() != "unannounced" {
-            io.raft().recovered(disk.hard_state().term.0, disk.last_index().0, raw.core().log().last().term.0);
+            io.raft().recovered(
+                disk.hard_state().term.0,
+                disk.last_index().0,
+                raw.core().log().last().term.0,
+            );
         }
-        let mut node =
-            Self { raw, unwritten: VecDeque::new(), replica: Replica::default(), applied: LogIndex(0), reads: Vec::new() };
+        let mut node = Self {
+            raw,
+            unwritten: VecDeque::new(),
+            replica: Replica::default(),
+            applied: LogIndex(0),
+            reads: Vec::new(),
+        };
         node.report_members(disk.last_index(), io);
         node.timer(io);
         node
@@ -65,7 +81,11 @@ impl Protocol for Node {
 
     fn request(&mut self, request: Request, io: &mut Io<'_, Self>) {
         let bytes = encoded(&request).into();
-        let taken = if request.operation.is_read() { self.raw.read_index(bytes) } else { self.raw.propose(bytes).map(drop) };
+        let taken = if request.operation.is_read() {
+            self.raw.read_index(bytes)
+        } else {
+            self.raw.propose(bytes).map(drop)
+        };
         if taken.is_err() {
             io.redirect(request.id, self.raw.core().leader().map(|leader| leader.0));
         }
@@ -82,7 +102,9 @@ impl Protocol for Node {
 
     fn timer(&mut self, io: &mut Io<'_, Self>) {
         // A follower that trusts its leader for ever leaves a healthy quorum without one.
-        if mistake() != "trusting" || self.raw.core().leader().is_none_or(|leader| leader.0 == io.me()) {
+        if mistake() != "trusting"
+            || self.raw.core().leader().is_none_or(|leader| leader.0 == io.me())
+        {
             self.raw.tick();
         }
         io.wake_after(Duration::from_nanos(io.settings().heartbeat.0 / 4));
@@ -126,7 +148,9 @@ impl Protocol for Node {
 
     fn size(Letter(message): &Letter) -> Option<u64> {
         let mut bytes = BytesMut::new();
-        codec::encode_message(message, &codec::Limits::default(), &mut bytes).ok().map(|()| bytes.len() as u64)
+        codec::encode_message(message, &codec::Limits::default(), &mut bytes)
+            .ok()
+            .map(|()| bytes.len() as u64)
     }
 }
 
@@ -136,11 +160,18 @@ impl Node {
             let ready = self.raw.ready();
             ready.observations.into_iter().for_each(|observation| self.report(observation, io));
             self.report_members(self.raw.core().log().last().index, io);
-            ready.messages.into_iter().for_each(|message| io.send(message.envelope.to.node.0, Letter(message)));
+            ready
+                .messages
+                .into_iter()
+                .for_each(|message| io.send(message.envelope.to.node.0, Letter(message)));
             if let Some(batch) = ready.batch {
                 let (parts, last) = Part::all_of(&batch);
                 io.write(&Value::Bytes(encoded(&parts)));
-                if mistake() == "hasty" { self.raw.persisted(batch.persisted()) } else { self.unwritten.push_back((batch, last)) }
+                if mistake() == "hasty" {
+                    self.raw.persisted(batch.persisted())
+                } else {
+                    self.unwritten.push_back((batch, last))
+                }
             }
             ready.committed_entries.iter().for_each(|entry| self.apply(entry, io));
             self.reads.extend(ready.read_states);
@@ -173,7 +204,9 @@ impl Node {
         match observation {
             Observation::TermAdopted { term } => io.raft().role(RoleKind::Follower, term.0),
             Observation::RoleChanged { term, role } => io.raft().role(role, term.0),
-            Observation::Voted { term, candidate } if mistake() != "unelected" => io.raft().voted(term.0, candidate.0),
+            Observation::Voted { term, candidate } if mistake() != "unelected" => {
+                io.raft().voted(term.0, candidate.0)
+            }
             Observation::Appended { id, .. } => io.raft().appended(id.index.0, id.term.0),
             Observation::Truncated { last, .. } => io.raft().truncated(last.0),
             Observation::Committed { index, .. } => io.raft().committed(index.0),
@@ -185,17 +218,24 @@ impl Node {
     }
 
     fn report_members(&self, index: LogIndex, io: &mut Io<'_, Self>) {
-        let (members, ids) =
-            (self.raw.core().members_at(index), |nodes: &[NodeId]| Vec::from_iter(nodes.iter().map(|node| node.0)));
-        io.raft().members(&ids(members.voters()), &ids(members.outgoing()), &ids(members.learners()));
+        let (members, ids) = (self.raw.core().members_at(index), |nodes: &[NodeId]| {
+            Vec::from_iter(nodes.iter().map(|node| node.0))
+        });
+        io.raft().members(
+            &ids(members.voters()),
+            &ids(members.outgoing()),
+            &ids(members.learners()),
+        );
     }
 }
 
 /// A heartbeat takes four ticks.
 fn config(io: &Io<'_, Node>) -> Config {
-    let (voters, settings) = (Configuration::of_voters(io.ids().iter().copied().map(NodeId)), io.settings());
+    let (voters, settings) =
+        (Configuration::of_voters(io.ids().iter().copied().map(NodeId)), io.settings());
     let mut config = Config::new(ClusterId(7), NodeId(io.me()), voters.expect("voters"));
-    let election = u32::try_from(4 * settings.election_timeout.low.0 / settings.heartbeat.0).expect("few ticks");
+    let election = u32::try_from(4 * settings.election_timeout.low.0 / settings.heartbeat.0)
+        .expect("few ticks");
     config.timing = Ticks { election, heartbeat: 4 }.timing();
     config.snapshots.trailing_entries = settings.trailing_entries;
     config
@@ -231,14 +271,23 @@ impl Part {
         for write in batch.writes() {
             match write {
                 Write::Start { boot, .. } => parts.push(Self::Start(boot.0)),
-                Write::HardState(hard) => parts.push(Self::Vote(hard.term.0, hard.vote.map(|node| node.0))),
+                Write::HardState(hard) => {
+                    parts.push(Self::Vote(hard.term.0, hard.vote.map(|node| node.0)))
+                }
                 Write::Truncate { last } => parts.push(Self::Truncate(last.0)),
-                Write::Entries(entries) => parts.extend(entries.iter().inspect(|entry| last = Some(entry.id)).map(of_entry)),
+                Write::Entries(entries) => parts
+                    .extend(entries.iter().inspect(|entry| last = Some(entry.id)).map(of_entry)),
             }
         }
         if let Some((snapshot, head)) = batch.snapshot().zip(batch.log_head()) {
             let (members, state) = (bytes_of(&snapshot.members), snapshot.state.to_vec());
-            parts.push(Self::Snapshot { head: pair(head), last: pair(snapshot.last), hash: snapshot.hash, members, state });
+            parts.push(Self::Snapshot {
+                head: pair(head),
+                last: pair(snapshot.last),
+                hash: snapshot.hash,
+                members,
+                state,
+            });
         }
         (parts, last.max(batch.snapshot().map(|snapshot| snapshot.last)))
     }
@@ -249,14 +298,20 @@ impl Part {
         let entry = |pair, payload| Write::Entries([Entry { id: id(pair), payload }].into());
         let write = match self {
             Self::Start(boot) => Write::Start { config: config(io).into(), boot: BootNumber(boot) },
-            Self::Vote(term, vote) => Write::HardState(HardState { term: Term(term), vote: vote.map(NodeId) }),
+            Self::Vote(term, vote) => {
+                Write::HardState(HardState { term: Term(term), vote: vote.map(NodeId) })
+            }
             Self::Noop(pair) => entry(pair, Payload::Noop),
             Self::Command(pair, bytes) => entry(pair, Payload::Command(bytes.into())),
-            Self::Members(pair, bytes) => entry(pair, Payload::Configuration(members(bytes).into())),
+            Self::Members(pair, bytes) => {
+                entry(pair, Payload::Configuration(members(bytes).into()))
+            }
             Self::Truncate(last) => Write::Truncate { last: LogIndex(last) },
             Self::Snapshot { head, last, hash, members: bytes, state } => {
-                return disk
-                    .write_snapshot(Snapshot { last: id(last), hash, members: members(bytes), state: state.into() }, id(head));
+                return disk.write_snapshot(
+                    Snapshot { last: id(last), hash, members: members(bytes), state: state.into() },
+                    id(head),
+                );
             }
         };
         disk.write(&write);

@@ -39,9 +39,14 @@ impl Machine for Sum {
             (Command::Add(3), "loop") => loop {
                 std::thread::park();
             },
-            (Command::Add(_), "clock") => self.sum = std::time::UNIX_EPOCH.elapsed().expect("a clock").subsec_nanos().into(),
+            (Command::Add(_), "clock") => {
+                self.sum = std::time::UNIX_EPOCH.elapsed().expect("a clock").subsec_nanos().into()
+            }
             (Command::Add(_), "map") => {
-                self.sum = std::collections::HashMap::<u64, ()>::from_iter((0..99).map(|n| (n, ()))).into_keys().take(9).sum()
+                self.sum = std::collections::HashMap::<u64, ()>::from_iter((0..99).map(|n| (n, ())))
+                    .into_keys()
+                    .take(9)
+                    .sum()
             }
             (Command::Add(_), "unsaved") => self.sum = self.unsaved,
             (Command::Add(add), _) => self.sum += add,
@@ -52,7 +57,8 @@ impl Machine for Sum {
     }
 
     fn query(&self, query: Command) -> Option<(u64, u64)> {
-        matches!(query, Command::Get).then_some((self.sum, if mistake() == "wrong" { 0 } else { self.revision }))
+        matches!(query, Command::Get)
+            .then_some((self.sum, if mistake() == "wrong" { 0 } else { self.revision }))
     }
 }
 
@@ -63,7 +69,10 @@ pub fn mistake() -> &'static str {
 
 /// The `main` of a user's test target.
 pub fn main(system: &str) -> ExitCode {
-    let sum = Storm::<Sum>::new().small_values().mark("large", |_, (sum, _)| *sum > 5).mark("huge", |_, (sum, _)| *sum > 1 << 40);
+    let sum = Storm::<Sum>::new()
+        .small_values()
+        .mark("large", |_, (sum, _)| *sum > 5)
+        .mark("huge", |_, (sum, _)| *sum > 1 << 40);
     let model = |sum: &mut u64, command| {
         match command {
             Command::Add(add) => *sum += add,
@@ -77,14 +86,17 @@ pub fn main(system: &str) -> ExitCode {
         "plain" => sum.main(),
         "model" => sum.model(0, model).main(),
         "invariant" => {
-            let sum = sum.without("Reset").operation("Add", |draw| Command::Add(draw.between(1, 3) * 3));
+            let sum =
+                sum.without("Reset").operation("Add", |draw| Command::Add(draw.between(1, 3) * 3));
             sum.invariant("a multiple of three", |state| state.sum.is_multiple_of(3)).main()
         }
         "lone" => squall_sim::protocol::main::<crate::protocols::Lone>("Lone", &[]),
         "raft" => squall_sim::protocol::main::<crate::raw_node::Node>("RawNode", &[]),
         "other" => sum.named("Other").main(),
         "misspelt" => sum.without("Rest").main(),
-        "bytes" => squall_sim::subject_main("Bytes", squall_sim::run::subject::KvSubject, &["single-node"]),
+        "bytes" => {
+            squall_sim::subject_main("Bytes", squall_sim::run::subject::KvSubject, &["single-node"])
+        }
         other => crate::any_protocol::main(other).unwrap_or_else(|| crate::drawing::main(other)),
     }
 }

@@ -1,8 +1,8 @@
-//! Clones of runs with real Raft. A clone and its original reach equal hashes if they run alike. If they run differently, they
-//! do not affect each other.
+//! Clones of runs with real Raft. A clone and its original reach equal hashes if they run alike. If
+//! they run differently, they do not affect each other.
 //!
-//! `world/determinism.rs` shows this for worlds of toy processes. Here it is shown with the engine, disks, clients and
-//! checkers, whose histories share chunks between clones.
+//! `world/determinism.rs` shows this for worlds of toy processes. Here it is shown with the engine,
+//! disks, clients and checkers, whose histories share chunks between clones.
 
 use std::sync::Arc;
 
@@ -23,7 +23,8 @@ type Raft = World<Node<Kv>>;
 fn run(name: &str, seed: u64) -> Run<KvSubject> {
     let source = &scenario::load(name).expect("a bundled scenario")[0];
     let plan = Plan::draw(name, &source.scenario().expect("a valid scenario"), seed);
-    Run::new(Arc::new(plan), KvSubject, Options::default(), &mut ()).expect("settings that the engine takes")
+    Run::new(Arc::new(plan), KvSubject, Options::default(), &mut ())
+        .expect("settings that the engine takes")
 }
 
 fn run_until(run: &mut Run<KvSubject>, until_ns: u64) {
@@ -42,7 +43,9 @@ fn leader(world: &Raft) -> Option<(u64, NodeId)> {
 
 #[test]
 fn a_clone_and_its_original_run_alike() {
-    for name in ["leader-power-loss-between-append-and-fsync", "lossy-network", "rolling-restarts", "swarm"] {
+    for name in
+        ["leader-power-loss-between-append-and-fsync", "lossy-network", "rolling-restarts", "swarm"]
+    {
         for seed in 1..=squall_effort::pick(1, 3) {
             let alone = run(name, seed).finish(&mut ());
             let mut original = run(name, seed);
@@ -59,7 +62,11 @@ fn a_clone_and_its_original_run_alike() {
                 assert_eq!(outcome.hash, alone.hash, "{name} {seed}: {who}");
                 assert_eq!(outcome.operations, alone.operations, "{name} {seed}: {who}");
                 assert_eq!(outcome.marks, alone.marks, "{name} {seed}: {who}");
-                assert!(outcome.violation.is_none(), "{name} {seed}: {who}: {:?}", outcome.violation);
+                assert!(
+                    outcome.violation.is_none(),
+                    "{name} {seed}: {who}: {:?}",
+                    outcome.violation
+                );
             }
         }
     }
@@ -95,7 +102,8 @@ fn a_kill_in_a_branch_disturbs_nobody_else() {
 fn a_power_loss_in_the_original_spares_its_clone() {
     let mut run = run("calm", 7);
     run_until(&mut run, 2 * SECOND_NS);
-    let (mut struck, mut spared, mut twin) = (run.arena().clone(), run.arena().clone(), run.arena().clone());
+    let (mut struck, mut spared, mut twin) =
+        (run.arena().clone(), run.arena().clone(), run.arena().clone());
     for node in 1..=3 {
         assert!(struck.power_loss(NodeId(node), &mut ()));
         assert!(struck.start(NodeId(node), &mut ()));
@@ -107,6 +115,7 @@ fn a_power_loss_in_the_original_spares_its_clone() {
     }
     assert_eq!((spared.hash(), spared.events()), (twin.hash(), twin.events()));
     assert_ne!(struck.hash(), spared.hash());
-    let log = |world: &Raft| world.process(NodeId(4)).and_then(Node::core).map(|core| core.log().last());
+    let log =
+        |world: &Raft| world.process(NodeId(4)).and_then(Node::core).map(|core| core.log().last());
     assert_eq!(log(&spared), log(&twin));
 }

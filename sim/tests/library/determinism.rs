@@ -1,6 +1,8 @@
-//! One seed gives one run. This is tested in one process, for generated scenarios over the whole language.
+//! One seed gives one run. This is tested in one process, for generated scenarios over the whole
+//! language.
 //!
-//! Not here: other processes and other optimisation levels (`cli/`, `.ci/run`); worlds of toy processes (`world/`).
+//! Not here: other processes and other optimisation levels (`cli/`, `.ci/run`); worlds of toy
+//! processes (`world/`).
 
 use std::sync::Arc;
 
@@ -18,7 +20,8 @@ const SQUALL: &str = r#"Scenario(
 )"#;
 
 fn squall(seed: u64) -> Arc<Plan> {
-    let scenario = squall_sim::scenario::Scenario::parse("squall.ron", SQUALL).expect("a valid scenario");
+    let scenario =
+        squall_sim::scenario::Scenario::parse("squall.ron", SQUALL).expect("a valid scenario");
     Arc::new(Plan::draw("squall", &scenario, seed))
 }
 
@@ -30,8 +33,8 @@ mod sound {
     use squall_sim::run::Options;
     use squall_sim::run::finish::Outcome;
     use squall_sim::scenario::{
-        Clock, Cut, Disk, DiskFailure, Engine, Event, Expect, Fault, Kv, Limits, Load, MessageKind, Mix, Nanos, Network, OpKind,
-        Range, Scenario, Target, What, When, Whose,
+        Clock, Cut, Disk, DiskFailure, Engine, Event, Expect, Fault, Kv, Limits, Load, MessageKind,
+        Mix, Nanos, Network, OpKind, Range, Scenario, Target, What, When, Whose,
     };
 
     use super::{Arc, How, KvSubject, Plan, judge, squall};
@@ -49,8 +52,12 @@ mod sound {
         let first = run(&squall(1), How::default());
         assert_eq!(first.violation, None);
         let again = run(&squall(1), How { twice: true, ..How::default() });
-        assert_eq!((again.hash, again.blocks, again.events), (first.hash, first.blocks, first.events));
-        let hashes: std::collections::BTreeSet<u64> = (0..20).map(|seed| run(&squall(seed), unwatched()).hash).collect();
+        assert_eq!(
+            (again.hash, again.blocks, again.events),
+            (first.hash, first.blocks, first.events)
+        );
+        let hashes: std::collections::BTreeSet<u64> =
+            (0..20).map(|seed| run(&squall(seed), unwatched()).hash).collect();
         assert_eq!(hashes.len(), 20);
     }
 
@@ -64,7 +71,8 @@ mod sound {
         });
         let value = value.min_by_key(|value| value.tag().len()).expect("somebody puts something");
         let other = Value::sized(value.tag().replacen('c', "d", 1), value.len());
-        let differ = value.to_bytes().iter().zip(other.to_bytes()).filter(|(a, b)| **a != *b).count();
+        let differ =
+            value.to_bytes().iter().zip(other.to_bytes()).filter(|(a, b)| **a != *b).count();
         assert_eq!((differ, value.len()), (1, other.len()));
         *value = other;
         plan
@@ -78,9 +86,16 @@ mod sound {
             let other = Arc::new(with_another_byte(&plan));
             let (one, other) = (run(&plan, How::default()), run(&other, How::default()));
             assert_ne!(one.hash, other.hash, "seed {seed}");
-            let shape = |run: &Outcome| (run.events, run.messages, run.operations, run.virtual_ns, run.commits);
+            let shape = |run: &Outcome| {
+                (run.events, run.messages, run.operations, run.virtual_ns, run.commits)
+            };
             assert_eq!(shape(&one), shape(&other), "seed {seed}");
-            let same = one.blocks.iter().zip(&other.blocks).take_while(|(one, other)| one == other).count();
+            let same = one
+                .blocks
+                .iter()
+                .zip(&other.blocks)
+                .take_while(|(one, other)| one == other)
+                .count();
             assert!(same < one.blocks.len(), "the first block that differs says where: {same}");
         }
     }
@@ -91,7 +106,10 @@ mod sound {
     }
 
     fn us(min: u64, max: u64) -> impl Strategy<Value = Range<Nanos>> + Clone {
-        range(max - min).prop_map(move |Range { low, high }| Range { low: Nanos::us(min + low), high: Nanos::us(min + high) })
+        range(max - min).prop_map(move |Range { low, high }| Range {
+            low: Nanos::us(min + low),
+            high: Nanos::us(min + high),
+        })
     }
 
     fn ppm(max: u64) -> impl Strategy<Value = Range<u32>> + Clone {
@@ -102,7 +120,8 @@ mod sound {
     }
 
     fn rate_ppm() -> impl Strategy<Value = Range<u32>> + Clone {
-        ppm(400_000).prop_map(|Range { low, high }| Range { low: 800_000 + low, high: 800_000 + high })
+        ppm(400_000)
+            .prop_map(|Range { low, high }| Range { low: 800_000 + low, high: 800_000 + high })
     }
 
     fn from_one(max: u64) -> impl Strategy<Value = Range<u64>> + Clone {
@@ -141,26 +160,31 @@ mod sound {
             target().prop_map(What::HandOver),
             target().prop_map(What::Members),
             cut().prop_map(What::Cut),
-            (cut(), us(1_000, 90_000), us(1_000, 90_000)).prop_map(|(cut, down, up)| What::Flap { cut, down, up }),
-            (target(), us(0, 60_000), ppm(400_000), prop::option::of(ppm(300_000))).prop_map(|(to, latency, loss, rest)| {
-                What::Link {
-                    from: Target::Any,
-                    to,
-                    latency: Some(latency),
-                    loss_ppm: Some(loss),
-                    duplicate_ppm: rest,
-                    reorder_ppm: rest,
-                }
+            (cut(), us(1_000, 90_000), us(1_000, 90_000)).prop_map(|(cut, down, up)| What::Flap {
+                cut,
+                down,
+                up
             }),
-            (target(), prop::sample::subsequence(kinds, 0..4), us(0, 200_000), ppm(1_000_000)).prop_map(
-                |(to, kinds, latency, loss)| What::Messages {
+            (target(), us(0, 60_000), ppm(400_000), prop::option::of(ppm(300_000))).prop_map(
+                |(to, latency, loss, rest)| {
+                    What::Link {
+                        from: Target::Any,
+                        to,
+                        latency: Some(latency),
+                        loss_ppm: Some(loss),
+                        duplicate_ppm: rest,
+                        reorder_ppm: rest,
+                    }
+                }
+            ),
+            (target(), prop::sample::subsequence(kinds, 0..4), us(0, 200_000), ppm(1_000_000))
+                .prop_map(|(to, kinds, latency, loss)| What::Messages {
                     from: Target::Any,
                     to,
                     kinds,
                     latency: Some(latency),
                     loss_ppm: Some(loss),
-                }
-            ),
+                }),
             (target(), range(99_000)).prop_map(|(from, Range { low, high })| What::Bandwidth {
                 from,
                 to: Target::Others,
@@ -185,12 +209,30 @@ mod sound {
         let error = prop::sample::select(vec![DiskFailure::Io, DiskFailure::NoSpace]);
         let within_ppm = Range { low: 0, high: 1_000_000 };
         prop_oneof![
-            (target(), prop::sample::subsequence(kinds, 0..4), error, prop::option::of(from_one(4)))
-                .prop_map(|(who, on, error, times)| What::DiskErrors { who, on, error, times }),
+            (
+                target(),
+                prop::sample::subsequence(kinds, 0..4),
+                error,
+                prop::option::of(from_one(4))
+            )
+                .prop_map(|(who, on, error, times)| What::DiskErrors {
+                    who,
+                    on,
+                    error,
+                    times
+                }),
             (target(), from_one(9_000)).prop_map(|(who, free)| What::FullDisk { who, free }),
             target().prop_map(What::LyingFsync),
-            (target(), from_one(30)).prop_map(move |(who, bits)| What::BitRot { who, bits, within_ppm }),
-            (target(), from_one(3), from_one(3)).prop_map(|(who, reads, writes)| What::Misdirect { who, reads, writes }),
+            (target(), from_one(30)).prop_map(move |(who, bits)| What::BitRot {
+                who,
+                bits,
+                within_ppm
+            }),
+            (target(), from_one(3), from_one(3)).prop_map(|(who, reads, writes)| What::Misdirect {
+                who,
+                reads,
+                writes
+            }),
             target().prop_map(What::WipeDisk),
             target().prop_map(What::ReorderDisk),
         ]
@@ -200,10 +242,30 @@ mod sound {
         prop_oneof![
             us(0, 500_000).prop_map(|Range { low, high }| When::Between(low, high)),
             (0..500_u64).prop_map(|ms| When::At(Nanos::ms(ms))),
-            (prop::sample::select(Event::ALL.to_vec()), target(), from_one(30), us(0, 5_000), 1..4_u64)
-                .prop_map(|(event, who, nth, plus, times)| When::On { event, who, nth, after: Nanos::ms(50), plus, times }),
-            (target(), from_one(60), prop::option::of(any::<bool>()), 1..4_u64)
-                .prop_map(|(who, nth, executed, times)| When::DiskOp { who, nth, after: Nanos::ms(50), executed, times }),
+            (
+                prop::sample::select(Event::ALL.to_vec()),
+                target(),
+                from_one(30),
+                us(0, 5_000),
+                1..4_u64
+            )
+                .prop_map(|(event, who, nth, plus, times)| When::On {
+                    event,
+                    who,
+                    nth,
+                    after: Nanos::ms(50),
+                    plus,
+                    times
+                }),
+            (target(), from_one(60), prop::option::of(any::<bool>()), 1..4_u64).prop_map(
+                |(who, nth, executed, times)| When::DiskOp {
+                    who,
+                    nth,
+                    after: Nanos::ms(50),
+                    executed,
+                    times
+                }
+            ),
         ]
     }
 
@@ -219,7 +281,9 @@ mod sound {
             let every = every.filter(|_| !matches!(when, When::On { .. } | When::DiskOp { .. }));
             let permanent = permanent && !what.is_instant();
             let lasts = (!what.is_instant() && !permanent).then_some(lasts);
-            Fault { when, every, until: None, lasts, permanent, chance_ppm, outside_atlas: false, what }
+            Fault {
+                when, every, until: None, lasts, permanent, chance_ppm, outside_atlas: false, what
+            }
         }
     }
 
@@ -240,7 +304,15 @@ mod sound {
         ) -> Kv {
             let mix = Mix { get, put, append, cas, delete };
             Kv {
-                count, keys, load, mix, value_bytes, timeout, retries, late_duplicates_ppm: late, late_duplicate_delay: delay,
+                count,
+                keys,
+                load,
+                mix,
+                value_bytes,
+                timeout,
+                retries,
+                late_duplicates_ppm: late,
+                late_duplicate_delay: delay,
                 ..Kv::default()
             }
         }
@@ -283,7 +355,9 @@ mod sound {
                 snapshot_entries: Range { low: 0, high: min },
                 snapshot_bytes: Range { low: 0, high: 512 * min },
                 trailing_entries: Range { low: 0, high: entries.high },
-                apply_time: Range { low: Nanos(0), high: Nanos::ms(if pre_vote { min } else { 0 }) },
+                apply_time: Range {
+                    low: Nanos(0), high: Nanos::ms(if pre_vote { min } else { 0 })
+                },
                 session_expiry: Range::fixed(Nanos::ms(if check_quorum { 10 * min } else { 0 })),
                 peer_messages_max: Range::fixed(entries.high),
                 batch_requests_max: Range::fixed(entries.high),
@@ -327,7 +401,8 @@ mod sound {
                 clients,
                 network: Network { latency, loss_ppm, duplicate_ppm, reorder_ppm, reorder_delay },
                 disk: Disk { write: disk.0, fsync: disk.1, ..Disk::default() },
-                clocks: clock.map(|(offset, rate_ppm)| Clock { who: Whose::All, offset, rate_ppm }).into_iter().collect(),
+                clocks: clock.map(|(offset, rate_ppm)| Clock { who: Whose::All, offset, rate_ppm })
+                    .into_iter().collect(),
                 faults,
                 swarm,
                 sometimes: Vec::new(),
@@ -337,26 +412,51 @@ mod sound {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { max_global_rejects: 2, failure_persistence: None, max_shrink_time: 60_000, ..squall_effort::cases(48) })]
+        #![
+            proptest_config(
+                ProptestConfig {
+                    max_global_rejects: 2,
+                    failure_persistence: None,
+                    max_shrink_time: 60_000,
+                    ..squall_effort::cases(48)
+                }
+            )
+        ]
 
-        /// Two runs of one seed are alike, with or without checkers, and differ from another seed. No property is violated that
-        /// must hold under any faults.
+        /// Two runs of one seed are alike, with or without checkers, and differ from another seed.
+        /// No property is violated that must hold under any faults.
         #[test]
         fn generated_scenarios_run_alike(scenario in scenario(), seed in 0..1_000_000_u64) {
             prop_assert_eq!(scenario.validate().map_err(|invalid| invalid.to_string()), Ok(()));
             let plan = Arc::new(Plan::draw("generated", &scenario, seed));
-            let judged = judge(Arc::clone(&plan), &KvSubject, How { twice: true, ..How::default() }).expect("valid settings");
-            // Up to 48 operations may overlap on one key, and no search judges every such history. Another case takes its place.
+            let judged = judge(Arc::clone(&plan), &KvSubject, How { twice: true, ..How::default() })
+                .expect("valid settings");
+            // Up to 48 operations may overlap on one key, and no search judges every such history.
+            // Another case takes its place.
             prop_assume!(judged.verdict() != Verdict::GaveUp);
-            let said = judged.failure.as_ref().map(|failure| format!("{}: {}", failure.property, failure.message));
-            prop_assert!(matches!(judged.verdict(), Verdict::Pass | Verdict::Liveness | Verdict::Unavailable), "{:?}", said);
+            let said = judged.failure.as_ref()
+                .map(|failure| format!("{}: {}", failure.property, failure.message));
+            prop_assert!(
+                matches!(
+                    judged.verdict(), Verdict::Pass | Verdict::Liveness | Verdict::Unavailable
+                ),
+                "{:?}",
+                said
+            );
             let outcome = judged.outcome.expect("no panic");
             let again = run(&plan, How::default());
-            prop_assert_eq!((again.hash, &again.blocks, again.events), (outcome.hash, &outcome.blocks, outcome.events));
+            prop_assert_eq!(
+                (again.hash, &again.blocks, again.events),
+                (outcome.hash, &outcome.blocks, outcome.events)
+            );
             prop_assert_eq!((again.marks, again.faults), (outcome.marks, outcome.faults));
             if judged.failure.is_none() {
                 let unwatched = run(&plan, unwatched());
-                prop_assert_eq!((unwatched.hash, unwatched.events), (outcome.hash, outcome.events), "checkers change nothing");
+                prop_assert_eq!(
+                    (unwatched.hash, unwatched.events),
+                    (outcome.hash, outcome.events),
+                    "checkers change nothing"
+                );
             }
             let other = run(&Arc::new(Plan::draw("generated", &scenario, seed + 1)), unwatched());
             prop_assert_ne!(other.hash, outcome.hash);
@@ -376,22 +476,41 @@ mod planted {
 
     #[test]
     fn nondeterminism_is_found_and_its_first_event_is_named() {
-        let judged = judge(squall(1), &KvSubject, How { twice: true, ..How::default() }).expect("valid settings");
+        let judged = judge(squall(1), &KvSubject, How { twice: true, ..How::default() })
+            .expect("valid settings");
         assert_eq!((judged.verdict(), judged.verdict().code()), (Verdict::Nondeterminism, 13));
         let failure = judged.failure.expect("a failure");
         assert_eq!(failure.property, Property::Nondeterminism);
         let message = failure.message;
-        assert!(message.starts_with("two runs of one seed differ at event ") && message.contains(": first "), "{message}");
-        let (first, second) = message.split_once(": first ").and_then(|(_, both)| both.split_once(", then ")).expect("both");
-        assert!(first.contains("alarm") && second.contains("alarm") && first != second, "the alarms of clients: {message}");
-        assert!(judged.last_events.iter().any(|line| line.contains(first)), "{:?}", judged.last_events);
+        assert!(
+            message.starts_with("two runs of one seed differ at event ")
+                && message.contains(": first "),
+            "{message}"
+        );
+        let (first, second) = message
+            .split_once(": first ")
+            .and_then(|(_, both)| both.split_once(", then "))
+            .expect("both");
+        assert!(
+            first.contains("alarm") && second.contains("alarm") && first != second,
+            "the alarms of clients: {message}"
+        );
+        assert!(
+            judged.last_events.iter().any(|line| line.contains(first)),
+            "{:?}",
+            judged.last_events
+        );
     }
 
     #[test]
     fn run_and_replay_end_in_13() {
-        for arguments in [&["replay", "calm", "--seed", "1"][..], &["run", "calm", "--seed", "1", "--out", "unordered"]] {
+        for arguments in [
+            &["replay", "calm", "--seed", "1"][..],
+            &["run", "calm", "--seed", "1", "--out", "unordered"],
+        ] {
             let mut command = Command::new(env!("CARGO_BIN_EXE_squall"));
-            let output = command.current_dir(env!("CARGO_TARGET_TMPDIR")).args(arguments).output().unwrap();
+            let output =
+                command.current_dir(env!("CARGO_TARGET_TMPDIR")).args(arguments).output().unwrap();
             let said = String::from_utf8_lossy(&output.stderr);
             assert_eq!(output.status.code(), Some(13), "{arguments:?}: {said}");
             assert!(said.contains("nondeterminism was found"), "{said}");

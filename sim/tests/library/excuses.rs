@@ -1,6 +1,8 @@
-//! The boundaries of the fault model. For each excuse, one mutant passes just inside of it, and fails just outside.
+//! The boundaries of the fault model. For each excuse, one mutant passes just inside of it, and
+//! fails just outside.
 //!
-//! A bug is planted behind the back of the faults: the arena harms a node unseen, or the judge hears a forged event.
+//! A bug is planted behind the back of the faults: the arena harms a node unseen, or the judge
+//! hears a forged event.
 
 #![cfg(not(feature = "unordered"))]
 
@@ -29,7 +31,8 @@ const MS: u64 = 1_000_000;
 /// A step of a bug, and its time in milliseconds.
 type Step<S, A> = (u64, fn(&mut Run<S, A>));
 
-/// A run of three nodes with a bug. `?` in `fields` or `faults` stands for the one difference between the two sides.
+/// A run of three nodes with a bug. `?` in `fields` or `faults` stands for the one difference
+/// between the two sides.
 struct Boundary<'a, S: System, A = World<<S as System>::Process>> {
     fields: &'a str,
     faults: &'a str,
@@ -48,10 +51,13 @@ impl<S: System + Default, A: Arena<S::Process>> Boundary<'_, S, A> {
     fn run(&self, side: &str, until_ns: u64) -> (Option<String>, u64, Vec<String>) {
         let clients = r#"clients: [Kv(count: 4, load: Closed(think: ("10ms", "90ms")))],"#;
         let clients = if self.fields.contains("clients") { "" } else { clients };
-        let text = format!("Scenario(nodes: 3, {clients} {}, faults: [{}])", self.fields, self.faults);
-        let scenario = Scenario::parse("boundary.ron", &text.replace('?', side)).unwrap_or_else(|error| panic!("{error}"));
+        let text =
+            format!("Scenario(nodes: 3, {clients} {}, faults: [{}])", self.fields, self.faults);
+        let scenario = Scenario::parse("boundary.ron", &text.replace('?', side))
+            .unwrap_or_else(|error| panic!("{error}"));
         let plan = Arc::new(Plan::draw("boundary", &scenario, 1));
-        let mut run = start_in::<S, A>(&plan, &S::default(), How::default(), &mut ()).expect("valid settings");
+        let mut run = start_in::<S, A>(&plan, &S::default(), How::default(), &mut ())
+            .expect("valid settings");
 
         let mut bug = self.bug.iter().peekable();
         while !run.is_over() && run.now_ns() <= until_ns {
@@ -61,15 +67,20 @@ impl<S: System + Default, A: Arena<S::Process>> Boundary<'_, S, A> {
             run.step(&mut ());
         }
 
-        let (now_ns, excuses) = (run.now_ns(), run.tamper().1.sight().excuses.counts().into_keys().collect());
+        let (now_ns, excuses) =
+            (run.now_ns(), run.tamper().1.sight().excuses.counts().into_keys().collect());
         let violation = run.is_over().then(|| run.finish(&mut ()).violation).flatten();
         (violation.map(|violation| violation.message), now_ns, excuses)
     }
 
-    /// The run inside ends soon after the time of the failure, because other checks may find the bug later.
+    /// The run inside ends soon after the time of the failure, because other checks may find the
+    /// bug later.
     fn is_that_of(&self, excuse: Excuse) {
         let (violation, failed_ns, _) = self.run(self.outside, u64::MAX);
-        assert!(violation.as_ref().is_some_and(|found| found.contains(self.failure)), "outside: {violation:?}");
+        assert!(
+            violation.as_ref().is_some_and(|found| found.contains(self.failure)),
+            "outside: {violation:?}"
+        );
 
         let (violation, _, excuses) = self.run(self.inside, failed_ns + 200 * MS);
         assert_eq!(violation, None, "inside");
@@ -93,7 +104,11 @@ fn forge<S: System>(run: &mut Run<S>, event: WorldEvent<'_, S::Process>) {
     judge.event(world.now(), world.events(), event);
 }
 
-fn reports<S: System>(run: &mut Run<S>, node: u64, observation: &<S::Process as Process>::Observation) {
+fn reports<S: System>(
+    run: &mut Run<S>,
+    node: u64,
+    observation: &<S::Process as Process>::Observation,
+) {
     forge(run, WorldEvent::Observed { node: NodeId(node), observation });
 }
 
@@ -272,7 +287,18 @@ boundaries! {
     ChangedMember: a_change_excuses_only_its_own_members => Bare {
         fields: r#"safety: "2s""#,
         faults: r#"(when: At("1s"), what: Change(learner: Node(?)))"#,
-        bug: &[(1_500, |run| reports(run, 1, &Observation::FollowerLostEntries { follower: NodeId(3), acknowledged: LogIndex(1) }))],
+        bug: &[
+            (
+                1_500,
+                |run| reports(
+                    run,
+                    1,
+                    &Observation::FollowerLostEntries {
+                        follower: NodeId(3), acknowledged: LogIndex(1)
+                    }
+                )
+            )
+        ],
         inside: "3",
         outside: "2",
         failure: "has lost entries",
@@ -322,11 +348,25 @@ fn drops_its_learner(run: &mut Run<Handles>) {
 }
 
 fn counts_on_a_stranger(run: &mut Run<Handles>) {
-    reports(run, 1, &Report::Members(Box::new(Configuration::of_voters([NodeId(7)]).expect("a voter")), u64::MAX));
+    reports(
+        run,
+        1,
+        &Report::Members(
+            Box::new(Configuration::of_voters([NodeId(7)]).expect("a voter")),
+            u64::MAX,
+        ),
+    );
 }
 
 fn gives_its_join_up(run: &mut Run<Handles>) {
-    reports(run, 1, &Report::Exits(Exit::NotStarted(Arc::new(BuildError::Join("a planted bug".to_owned())), None)));
+    reports(
+        run,
+        1,
+        &Report::Exits(Exit::NotStarted(
+            Arc::new(BuildError::Join("a planted bug".to_owned())),
+            None,
+        )),
+    );
     halts(run, 1);
 }
 
@@ -362,9 +402,14 @@ fn the_second_release_must_catch_up() {
 
 #[test]
 fn each_excuse_that_waives_a_demand_has_a_boundary() {
-    // `cli/programs/verdicts.rs` has those of programs, and `harness/verdicts.rs` those of applications.
+    // `cli/programs/verdicts.rs` has those of programs, and `harness/verdicts.rs` those of
+    // applications.
     let of_programs = [Excuse::AllowedExit, Excuse::FailedShutdown, Excuse::ClientError];
-    let elsewhere = [&of_programs[..], &[Excuse::SpoiltVolume, Excuse::UnfinishedUpgrade, Excuse::FirstRelease]].concat();
+    let elsewhere = [
+        &of_programs[..],
+        &[Excuse::SpoiltVolume, Excuse::UnfinishedUpgrade, Excuse::FirstRelease],
+    ]
+    .concat();
     for excuse in Excuse::ALL.iter().filter(|excuse| excuse.waives() != Waives::Fault) {
         assert!(TESTED.contains(excuse) || elsewhere.contains(excuse), "{excuse:?}");
     }

@@ -2,7 +2,8 @@
 //!
 //! The nightly effort runs many more seeds.
 
-#![cfg(not(feature = "unordered"))] // With planted nondeterminism, every verdict is `Nondeterminism`.
+// With planted nondeterminism, every verdict is `Nondeterminism`.
+#![cfg(not(feature = "unordered"))]
 
 use std::sync::Arc;
 
@@ -62,15 +63,31 @@ impl Subject for Light {
 fn light_snapshots_weather_the_storm() {
     let seeds = if squall_effort::is_nightly() { 200 } else { squall_effort::pick(1, 2) };
     let (mut failures, mut reached) = (Vec::new(), [false; 3]);
-    for name in ["snapshots/databases", "snapshots/any", "snapshots/few-writes", "disks/any", "members/any", "general"] {
+    for name in [
+        "snapshots/databases",
+        "snapshots/any",
+        "snapshots/few-writes",
+        "disks/any",
+        "members/any",
+        "general",
+    ] {
         let source = scenario::load(name).expect("it is bundled").swap_remove(0);
         let scenario = source.scenario().expect("it is valid");
         let plans = (1..).map(|seed| (seed, Plan::draw(name, &scenario, seed)));
         for (seed, plan) in plans.filter(|(_, plan)| plan.engine.database).take(seeds) {
             let judged = judge(Arc::new(plan), &Light, How::default()).expect("valid settings");
-            failures.extend(judged.failure.map(|failure| format!("{name} {seed}: {}: {}", failure.property, failure.message)));
-            for (is_reached, mark) in reached.iter_mut().zip([Mark::LogPurged, Mark::LogReplaced, Mark::StartedFromDatabase]) {
-                *is_reached |= judged.outcome.as_ref().is_some_and(|outcome| outcome.marks.contains_key(&mark));
+            failures.extend(judged.failure.map(|failure| {
+                format!("{name} {seed}: {}: {}", failure.property, failure.message)
+            }));
+            for (is_reached, mark) in reached.iter_mut().zip([
+                Mark::LogPurged,
+                Mark::LogReplaced,
+                Mark::StartedFromDatabase,
+            ]) {
+                *is_reached |= judged
+                    .outcome
+                    .as_ref()
+                    .is_some_and(|outcome| outcome.marks.contains_key(&mark));
             }
         }
     }

@@ -1,9 +1,12 @@
-//! Permanent faults: the remaining nodes must make progress, a lack of progress must be found, and the switches against such
-//! faults must be necessary. Outages: a healthy quorum must also answer writes while faults happen.
+//! Permanent faults: the remaining nodes must make progress, a lack of progress must be found, and
+//! the switches against such faults must be necessary. Outages: a healthy quorum must also answer
+//! writes while faults happen.
 //!
-//! Not here: the choice of the healthy quorum (`run/clique.rs`), the bundled scenarios themselves (`scenarios.rs`).
+//! Not here: the choice of the healthy quorum (`run/clique.rs`), the bundled scenarios themselves
+//! (`scenarios.rs`).
 
-#![cfg(not(feature = "unordered"))] // With planted nondeterminism, every verdict is `Nondeterminism`.
+// With planted nondeterminism, every verdict is `Nondeterminism`.
+#![cfg(not(feature = "unordered"))]
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -23,7 +26,8 @@ fn bundled(name: &str) -> Scenario {
 }
 
 fn run(scenario: &Scenario, seed: u64, how: How) -> Judged {
-    judge(Arc::new(Plan::draw("liveness", scenario, seed)), &KvSubject, how).expect("valid settings")
+    judge(Arc::new(Plan::draw("liveness", scenario, seed)), &KvSubject, how)
+        .expect("valid settings")
 }
 
 fn sweep(scenario: Scenario, seeds: u64) -> Report {
@@ -37,15 +41,27 @@ fn sweep(scenario: Scenario, seeds: u64) -> Report {
 
 /// The message of the first liveness failure within this many seeds. No other failure may be found.
 fn stall(scenario: &Scenario, seeds: u64, how: How) -> String {
-    let failure = (0..seeds).find_map(|seed| run(scenario, seed, how).failure).expect("a stall is found");
-    assert_eq!((failure.property, failure.verdict.code()), (Property::Liveness, 11), "{}", failure.message);
+    let failure =
+        (0..seeds).find_map(|seed| run(scenario, seed, how).failure).expect("a stall is found");
+    assert_eq!(
+        (failure.property, failure.verdict.code()),
+        (Property::Liveness, 11),
+        "{}",
+        failure.message
+    );
     failure.message
 }
 
 /// A scenario with three nodes, of which these are dead for ever.
 fn dead(nodes: &[u64], more: &str) -> Scenario {
-    let kills: Vec<_> = nodes.iter().map(|n| format!(r#"(when: At("300ms"), permanent: true, what: Kill(Node({n})))"#)).collect();
-    let text = format!(r#"Scenario(nodes: 3, safety: "600ms", clients: [Kv()], faults: [{}], {more})"#, kills.join(", "));
+    let kills: Vec<_> = nodes
+        .iter()
+        .map(|n| format!(r#"(when: At("300ms"), permanent: true, what: Kill(Node({n})))"#))
+        .collect();
+    let text = format!(
+        r#"Scenario(nodes: 3, safety: "600ms", clients: [Kv()], faults: [{}], {more})"#,
+        kills.join(", ")
+    );
     Scenario::parse("dead", &text).expect("a valid scenario")
 }
 
@@ -55,7 +71,10 @@ fn a_leader_that_is_heard_and_hears_nobody_needs_check_quorum() {
     assert_eq!(sweep(scenario.clone(), 5).verdict(), Verdict::Pass);
     scenario.engine.check_quorum = Range::fixed(false);
     let message = stall(&scenario, 2, How::default());
-    assert!(message.contains("after all but node") && message.contains("nothing new is committed"), "{message}");
+    assert!(
+        message.contains("after all but node") && message.contains("nothing new is committed"),
+        "{message}"
+    );
 }
 
 #[test]
@@ -64,7 +83,10 @@ fn a_leader_that_reaches_too_few_needs_check_quorum_where_some_stay_loyal() {
     assert_eq!(sweep(scenario.clone(), 5).verdict(), Verdict::Pass);
     scenario.engine.check_quorum = Range::fixed(false);
     let message = stall(&scenario, 40, How::default());
-    assert!(message.contains("all but nodes 4, 5 was healed") && message.contains("there is no leader"), "{message}");
+    assert!(
+        message.contains("all but nodes 4, 5 was healed") && message.contains("there is no leader"),
+        "{message}"
+    );
 }
 
 #[test]
@@ -84,7 +106,8 @@ fn a_hub_that_is_up_to_date_leads_without_a_clique_because_of_check_quorum() {
     stall(&scenario, 2, How::default());
 }
 
-/// The stall is expected because the hub's log is behind. Without that, the run passes, and this is reported.
+/// The stall is expected because the hub's log is behind. Without that, the run passes, and this is
+/// reported.
 #[test]
 fn a_hub_that_is_behind_is_why_nobody_is_elected() {
     let mut scenario = bundled("constrained-election");
@@ -93,18 +116,32 @@ fn a_hub_that_is_behind_is_why_nobody_is_elected() {
     let judged = run(&scenario, 1, How::default());
     let failure = judged.failure.expect("it is not as expected");
     assert_eq!((failure.verdict.code(), failure.property), (11, Property::Expect));
-    assert!(failure.message.starts_with("found a run that passed, expected a stall"), "{}", failure.message);
+    assert!(
+        failure.message.starts_with("found a run that passed, expected a stall"),
+        "{}",
+        failure.message
+    );
 }
 
-/// Without their expectations, the two scenarios with a hub count as unavailable, because nothing can be demanded of them.
+/// Without their expectations, the two scenarios with a hub count as unavailable, because nothing
+/// can be demanded of them.
 #[test]
 fn what_a_file_expects_overrides_the_oracle() {
     for name in ["quorum-loss", "constrained-election"] {
         let mut scenario = bundled(name);
         scenario.expect = Expect::Pass;
         let judged = run(&scenario, 1, How::default());
-        assert_eq!((judged.verdict(), judged.verdict().code()), (Verdict::Unavailable, 0), "{name}");
-        assert!(judged.outcome.is_some_and(|outcome| outcome.unavailable && outcome.violation.is_none()), "{name}");
+        assert_eq!(
+            (judged.verdict(), judged.verdict().code()),
+            (Verdict::Unavailable, 0),
+            "{name}"
+        );
+        assert!(
+            judged
+                .outcome
+                .is_some_and(|outcome| outcome.unavailable && outcome.violation.is_none()),
+            "{name}"
+        );
     }
 }
 
@@ -115,20 +152,30 @@ fn runs_without_a_core_are_counted_apart_and_too_many_of_them_are_vacuous() {
     assert_eq!((tally.runs, tally.passed, tally.unavailable, few.failed.len()), (3, 0, 3, 0));
     assert_eq!((few.verdict(), few.verdict().code()), (Verdict::Unavailable, 0));
     let many = sweep(dead(&[1, 2], ""), RUNS_FOR_MARKS);
-    assert_eq!((many.verdict(), many.verdict().code(), many.failed.len()), (Verdict::Vacuous, 15, 0));
+    assert_eq!(
+        (many.verdict(), many.verdict().code(), many.failed.len()),
+        (Verdict::Vacuous, 15, 0)
+    );
     let expected = sweep(dead(&[1, 2], "expect: Unavailable"), RUNS_FOR_MARKS);
     assert_eq!((expected.verdict(), expected.tallies[0].passed), (Verdict::Pass, RUNS_FOR_MARKS));
     let wrong = sweep(dead(&[1], "expect: Unavailable"), 2);
     assert_eq!((wrong.verdict().code(), wrong.failed.len()), (11, 2));
-    assert_eq!(wrong.failed[0].failure.message, "found a run that passed, expected a run without a core");
+    assert_eq!(
+        wrong.failed[0].failure.message,
+        "found a run that passed, expected a run without a core"
+    );
 }
 
 #[test]
 fn the_loss_of_spare_nodes_leaves_a_core() {
     let parse = |faults: &str| {
-        Scenario::parse("spare", &format!(r#"Scenario(nodes: 5, safety: "2s", clients: [Kv()], faults: [{faults}])"#))
+        Scenario::parse(
+            "spare",
+            &format!(r#"Scenario(nodes: 5, safety: "2s", clients: [Kv()], faults: [{faults}])"#),
+        )
     };
-    let kills = r#"(when: At("1500ms"), every: "100ms", permanent: true, what: Kill(As("lost", Spare)))"#;
+    let kills =
+        r#"(when: At("1500ms"), every: "100ms", permanent: true, what: Kill(As("lost", Spare)))"#;
     let wipe = r#"(when: At("1s"), what: WipeDisk(Node(1))),"#;
     let shrink = r#"(when: At("1s"), what: Change(learner: [Node(3), Node(4), Node(5)])),"#;
     for (before, killed) in [("", 2), (wipe, 1), (shrink, 3)] {
@@ -145,10 +192,14 @@ fn who_is_dead_for_ever_is_outside_the_core_and_nothing_waits_for_it() {
     assert_eq!(judged.verdict(), Verdict::Pass, "{:?}", judged.failure);
     let outcome = judged.outcome.expect("it ends");
     assert_eq!(outcome.marks.get(&Mark::CoreSmallerThanCluster), Some(&1));
-    assert_eq!(outcome.leaders, run(&dead(&[2], ""), 3, How::default()).outcome.expect("it ends").leaders);
+    assert_eq!(
+        outcome.leaders,
+        run(&dead(&[2], ""), 3, How::default()).outcome.expect("it ends").leaders
+    );
 }
 
-/// With this mutant, the first leader stays leader for ever. So the cluster stalls once a permanent fault hits it.
+/// With this mutant, the first leader stays leader for ever. So the cluster stalls once a permanent
+/// fault hits it.
 #[cfg(feature = "mutants")]
 #[test]
 fn a_cluster_that_elects_once_is_found_where_its_leader_is_lost_for_ever() {
@@ -166,17 +217,24 @@ fn delays_end_with_the_healing_for_a_node_that_is_down() {
         (when: At("1500ms"), lasts: "500ms", what: Link(from: All, to: All, latency: "60s")),
         (when: At("2s"), what: DiskErrors(who: Node(1))),
         (when: At("2100ms"), lasts: "10ms", what: Kill(Node(1)))])"#;
-    assert_eq!(sweep(Scenario::parse("late", text).expect("a valid scenario"), 4).verdict(), Verdict::Pass);
+    assert_eq!(
+        sweep(Scenario::parse("late", text).expect("a valid scenario"), 4).verdict(),
+        Verdict::Pass
+    );
 }
 
 #[test]
 fn marks_of_cuts_go_by_the_links_of_the_leader() {
     let marks = |cut: &str| {
-        let text =
-            format!(r#"Scenario(nodes: 5, safety: "1500ms", clients: [Kv()], faults: [(when: At("1s"), what: Cut({cut}))])"#);
-        let outcome = run(&Scenario::parse("cut", &text).expect("a valid scenario"), 1, How::default()).outcome;
+        let text = format!(
+            r#"Scenario(nodes: 5, safety: "1500ms", clients: [Kv()], faults: [(when: At("1s"), what: Cut({cut}))])"#
+        );
+        let outcome =
+            run(&Scenario::parse("cut", &text).expect("a valid scenario"), 1, How::default())
+                .outcome;
         let marks = outcome.expect("an outcome").marks;
-        [Mark::OneWayCutOfLeader, Mark::MinorityPartition, Mark::MajorityPartition].map(|mark| marks.contains_key(&mark))
+        [Mark::OneWayCutOfLeader, Mark::MinorityPartition, Mark::MajorityPartition]
+            .map(|mark| marks.contains_key(&mark))
     };
     assert_eq!(marks("OneWay(from: Follower, to: Leader)"), [true, false, false]);
     assert_eq!(marks("Groups([[1], [2], [3], [4], [5]])"), [false, true, false]);
@@ -184,19 +242,34 @@ fn marks_of_cuts_go_by_the_links_of_the_leader() {
 }
 
 fn with_writers(fields: &str) -> String {
-    format!(r#"Scenario(nodes: 3, safety: "12s", clients: [Kv(value_bytes: 400, load: Rate(per_second: 20))], {fields})"#)
+    format!(
+        r#"Scenario(nodes: 3, safety: "12s", clients: [Kv(value_bytes: 400, load: Rate(per_second: 20))], {fields})"#
+    )
 }
 
 fn plan_with_writers(fields: &str) -> Arc<Plan> {
-    Arc::new(Plan::draw("outages", &Scenario::parse("outages.ron", &with_writers(fields)).expect("a valid scenario"), 1))
+    Arc::new(Plan::draw(
+        "outages",
+        &Scenario::parse("outages.ron", &with_writers(fields)).expect("a valid scenario"),
+        1,
+    ))
 }
 
 /// Returns whether a run has an outage. It may have no other failure.
 fn has_outage(faults: &str, expect: &str) -> bool {
-    let judged = judge(plan_with_writers(&format!("faults: [{faults}], expect: {expect}")), &KvSubject, How::default())
-        .expect("valid settings");
+    let judged = judge(
+        plan_with_writers(&format!("faults: [{faults}], expect: {expect}")),
+        &KvSubject,
+        How::default(),
+    )
+    .expect("valid settings");
     let Some(failure) = judged.failure else { return false };
-    assert_eq!((failure.property, failure.verdict.code()), (Property::Liveness, 11), "{}", failure.message);
+    assert_eq!(
+        (failure.property, failure.verdict.code()),
+        (Property::Liveness, 11),
+        "{}",
+        failure.message
+    );
     assert!(failure.message.starts_with("check outages: found an outage"), "{}", failure.message);
     true
 }
@@ -205,12 +278,24 @@ fn has_outage(faults: &str, expect: &str) -> bool {
 #[test]
 fn an_outage_ends_a_run_before_the_healing() {
     let no_room = |_, config: &mut Config| config.limits.uncommitted_bytes_max = 100;
-    let run = Run::<KvSubject>::with_engine(plan_with_writers(""), KvSubject, Options::default(), no_room, &mut ())
-        .expect("valid settings");
+    let run = Run::<KvSubject>::with_engine(
+        plan_with_writers(""),
+        KvSubject,
+        Options::default(),
+        no_room,
+        &mut (),
+    )
+    .expect("valid settings");
     let outcome = run.finish(&mut ());
     let violation = outcome.violation.expect("no write is answered");
-    assert!(violation.message.contains("the nodes 1, 2, 3 were a healthy and linked quorum"), "{violation}");
-    assert!((4_500..6_000).contains(&(outcome.virtual_ns / 1_000_000)), "15 election timeouts are 4.5 s: {violation}");
+    assert!(
+        violation.message.contains("the nodes 1, 2, 3 were a healthy and linked quorum"),
+        "{violation}"
+    );
+    assert!(
+        (4_500..6_000).contains(&(outcome.virtual_ns / 1_000_000)),
+        "15 election timeouts are 4.5 s: {violation}"
+    );
 }
 
 #[test]
@@ -232,7 +317,13 @@ fn no_answer_is_demanded_without_a_healthy_quorum() {
         "Messages(from: Leader, to: Others, kinds: [\"append\"], loss_ppm: 1_000_000)",
     ];
     for what in faults {
-        assert!(!has_outage(&format!(r#"(when: At("2s"), lasts: "8s", what: {what})"#), r#"ServesWithin("2s")"#), "{what}");
+        assert!(
+            !has_outage(
+                &format!(r#"(when: At("2s"), lasts: "8s", what: {what})"#),
+                r#"ServesWithin("2s")"#
+            ),
+            "{what}"
+        );
     }
 }
 
@@ -248,7 +339,7 @@ fn only_the_usual_bound_leaves_time_to_catch_up() {
 
 #[test]
 fn a_bound_of_no_time_is_refused() {
-    let error =
-        Scenario::parse("outages.ron", &with_writers(r#"expect: ServesWithin("0s")"#)).expect_err("no cluster is that fast");
+    let error = Scenario::parse("outages.ron", &with_writers(r#"expect: ServesWithin("0s")"#))
+        .expect_err("no cluster is that fast");
     assert!(error.to_string().contains("10ms"), "{error}");
 }

@@ -1,6 +1,7 @@
 //! The library from outside, with one module per subject.
 //!
-//! Not here: the `squall` binary (`cli/`), scenarios and records as tests (`scenarios/`, `seeds.rs`).
+//! Not here: the `squall` binary (`cli/`), scenarios and records as tests (`scenarios/`,
+//! `seeds.rs`).
 
 mod arena_madsim;
 mod campaign;
@@ -13,6 +14,7 @@ mod excuses;
 mod light_snapshots;
 mod link_faults;
 mod liveness;
+mod operator_errors;
 mod panics;
 mod plain_tests;
 mod records;
@@ -26,7 +28,6 @@ mod scenario_guide;
 mod scenario_plan;
 mod scenario_tables;
 mod scenario_written;
-mod operator_errors;
 mod verdict_tables;
 mod world;
 

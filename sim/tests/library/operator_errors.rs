@@ -1,4 +1,5 @@
-//! The atlas holds back an operator error that nobody can notice, and the judges see the loss that it would cause.
+//! The atlas holds back an operator error that nobody can notice, and the judges see the loss that
+//! it would cause.
 
 use std::sync::Arc;
 
@@ -9,7 +10,8 @@ use squall_sim::plan::Plan;
 use squall_sim::run::subject::KvSubject;
 use squall_sim::scenario::{Mark, Scenario};
 
-/// Node 3 is cut off from a time on. Node 2 gets a backup from 1.5 s, and is then alone with node 3.
+/// Node 3 is cut off from a time on. Node 2 gets a backup from 1.5 s, and is then alone with
+/// node 3.
 fn restored(cut_at: &str, is_free: bool, arena: ArenaKind) -> Judged {
     let expect = if is_free { "Stalls" } else { "Pass" };
     let text = format!(
@@ -19,7 +21,11 @@ fn restored(cut_at: &str, is_free: bool, arena: ArenaKind) -> Judged {
             (when: At("4s"), until: "6s", what: Kill(Node(1))),
         ])"#
     );
-    let plan = Plan::draw("restored", &Scenario::parse("restored.ron", &text).expect("a valid scenario"), 1);
+    let plan = Plan::draw(
+        "restored",
+        &Scenario::parse("restored.ron", &text).expect("a valid scenario"),
+        1,
+    );
     judge(Arc::new(plan), &KvSubject, How { arena, ..How::default() }).expect("valid settings")
 }
 
@@ -29,7 +35,10 @@ fn a_backup_is_refused_if_the_others_have_heard_more_and_forbidden_otherwise() {
         for (cut_at, is_noticed) in [("2500ms", true), ("1s", false)] {
             let Judged { failure, outcome, .. } = restored(cut_at, false, arena);
             let outcome = outcome.unwrap();
-            let found = (outcome.marks.contains_key(&Mark::ImpostorHalted), outcome.suppressed.contains_key("restore_backup"));
+            let found = (
+                outcome.marks.contains_key(&Mark::ImpostorHalted),
+                outcome.suppressed.contains_key("restore_backup"),
+            );
             assert_eq!((failure, found), (None, (is_noticed, !is_noticed)), "{arena} {cut_at}");
         }
     }

@@ -1,6 +1,7 @@
 //! A panic in the system under test is caught and recorded with its seed. It ends only its own run.
 
-#![cfg(not(feature = "unordered"))] // With planted nondeterminism, every verdict is `Nondeterminism`.
+// With planted nondeterminism, every verdict is `Nondeterminism`.
+#![cfg(not(feature = "unordered"))]
 
 use std::sync::Once;
 use std::sync::atomic::AtomicBool;
@@ -22,10 +23,14 @@ use squall_sim::seeds::record::Record;
 /// A short run without faults, except for the additions in `more`.
 fn brief(name: &str, more: &str) -> Named {
     let text = format!(r#"Scenario(nodes: 3, safety: "600ms", clients: [Kv(count: 4)], {more})"#);
-    Named { name: name.to_owned(), scenario: Scenario::parse(name, &text).expect("a valid scenario") }
+    Named {
+        name: name.to_owned(),
+        scenario: Scenario::parse(name, &text).expect("a valid scenario"),
+    }
 }
 
-/// Installs the hook that keeps the messages of panics. The usual hook stays, so that other tests print their failures.
+/// Installs the hook that keeps the messages of panics. The usual hook stays, so that other tests
+/// print their failures.
 fn keep_messages() {
     static INSTALLED: Once = Once::new();
     INSTALLED.call_once(|| {
@@ -44,11 +49,15 @@ fn sweep(scenarios: &[Named], seeds: std::ops::Range<u64>) -> Report {
 }
 
 fn sweep_how(scenarios: &[Named], seeds: std::ops::Range<u64>, how: How) -> Report {
-    let jobs: Vec<Job> =
-        seeds.flat_map(|seed| (0..scenarios.len()).map(move |scenario| Job { scenario, seed, twice: false })).collect();
+    let jobs: Vec<Job> = seeds
+        .flat_map(|seed| {
+            (0..scenarios.len()).map(move |scenario| Job { scenario, seed, twice: false })
+        })
+        .collect();
     let stop = AtomicBool::new(false);
     keep_messages();
-    let report = Sweep { scenarios, jobs: &jobs, workers: 2, how, stop: &stop }.run_subject(&Touchy, &|_, _| ());
+    let report = Sweep { scenarios, jobs: &jobs, workers: 2, how, stop: &stop }
+        .run_subject(&Touchy, &|_, _| ());
     report.expect("valid settings")
 }
 
@@ -117,11 +126,17 @@ fn a_panic_on_a_thread_of_its_own_is_the_same_verdict_with_the_same_words() {
     let scenarios = [brief("touchy", "")];
     let apart = sweep_how(&scenarios, 0..10, How { apart: true, ..How::default() });
     let words = |report: &Report| -> Vec<_> {
-        let said = report.failed.iter().map(|failed| (failed.judged.plan.seed, failed.failure.message.clone()));
+        let said = report
+            .failed
+            .iter()
+            .map(|failed| (failed.judged.plan.seed, failed.failure.message.clone()));
         said.zip(report.failed.iter().map(|failed| failed.judged.last_events.clone())).collect()
     };
     assert_eq!(words(&apart), words(&sweep(&scenarios, 0..10)));
-    assert!(apart.verdict() == Verdict::Panic && apart.failed[0].failure.message.contains("not that value"));
+    assert!(
+        apart.verdict() == Verdict::Panic
+            && apart.failed[0].failure.message.contains("not that value")
+    );
 }
 
 #[test]
@@ -129,9 +144,16 @@ fn a_panic_is_recorded_with_its_seed_and_the_other_runs_go_on() {
     let scenarios = [brief("touchy", ""), brief("other", "network: (loss_ppm: 10_000)")];
     let report = sweep(&scenarios, 0..10);
     let dreadful: Vec<u64> = (0..10).filter(|seed| is_dreadful(&scenarios[0], *seed)).collect();
-    let failed: Vec<u64> =
-        report.failed.iter().filter(|failed| failed.scenario == 0).map(|failed| failed.judged.plan.seed).collect();
-    assert!(failed == dreadful && !dreadful.is_empty() && dreadful.len() < 10, "{failed:?} {dreadful:?}");
+    let failed: Vec<u64> = report
+        .failed
+        .iter()
+        .filter(|failed| failed.scenario == 0)
+        .map(|failed| failed.judged.plan.seed)
+        .collect();
+    assert!(
+        failed == dreadful && !dreadful.is_empty() && dreadful.len() < 10,
+        "{failed:?} {dreadful:?}"
+    );
     assert_eq!((report.verdict(), report.verdict().code()), (Verdict::Panic, 12));
     for tally in &report.tallies {
         assert_eq!(tally.runs, 10, "the other runs go on");
@@ -142,7 +164,10 @@ fn a_panic_is_recorded_with_its_seed_and_the_other_runs_go_on() {
     let first = &report.failed[0];
     assert_eq!(first.failure.property, Property::Panic);
     let message = &first.failure.message;
-    assert!(message.starts_with("not that value at ") && message.contains("panics.rs:"), "{message}");
+    assert!(
+        message.starts_with("not that value at ") && message.contains("panics.rs:"),
+        "{message}"
+    );
     let last = first.judged.last_events.last();
     assert!(
         last.is_some_and(|event| event.contains("n1 <- n") && event.contains(" appended")),
@@ -156,7 +181,10 @@ fn a_panic_is_recorded_with_its_seed_and_the_other_runs_go_on() {
 /// A panic outranks all other verdicts except nondeterminism.
 #[test]
 fn a_panic_is_the_campaigns_verdict() {
-    let scenarios = [brief("stalls", "expect: Stalls"), brief("violates", r#"expect: Violates("log-matching")"#)];
+    let scenarios = [
+        brief("stalls", "expect: Stalls"),
+        brief("violates", r#"expect: Violates("log-matching")"#),
+    ];
     let report = sweep(&scenarios, 0..8);
     assert!(report.failed.iter().any(|failed| failed.failure.verdict == Verdict::Safety));
     assert!(report.failed.iter().any(|failed| failed.failure.verdict == Verdict::Liveness));

@@ -1,4 +1,5 @@
-//! Storms in an ordinary `#[test]`. Each test starts itself in a folder of its own, where it plays the user's test.
+//! Storms in an ordinary `#[test]`. Each test starts itself in a folder of its own, where it plays
+//! the user's test.
 
 use std::path::Path;
 use std::process::Command;
@@ -23,7 +24,8 @@ impl Machine for Count {
     }
 }
 
-/// Makes a package whose one scenario has a fault that hits nobody. Returns a function that runs this program there.
+/// Makes a package whose one scenario has a fault that hits nobody. Returns a function that runs
+/// this program there.
 fn package(name: &str) -> impl Fn(&str, &str, i32) -> String {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("plain").join(name);
     drop(std::fs::remove_dir_all(&folder));
@@ -33,9 +35,18 @@ fn package(name: &str) -> impl Fn(&str, &str, i32) -> String {
 
     move |broken, arguments, code| {
         let mut command = Command::new(std::env::current_exe().expect("this program"));
-        command.args(arguments.split(' ')).current_dir(&folder).env(BROKEN, broken).env_remove("CI");
+        command
+            .args(arguments.split(' '))
+            .current_dir(&folder)
+            .env(BROKEN, broken)
+            .env_remove("CI");
         let output = command
-            .envs([("SQUALL_SEED", "1"), ("SQUALL_SEEDS", "1"), ("SQUALL_SHRINK", "0"), ("SQUALL_RETRY", "0")])
+            .envs([
+                ("SQUALL_SEED", "1"),
+                ("SQUALL_SEEDS", "1"),
+                ("SQUALL_SHRINK", "0"),
+                ("SQUALL_RETRY", "0"),
+            ])
             .output()
             .expect("it starts");
         let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
@@ -49,7 +60,10 @@ fn several_storms_warn_fail_and_replay() {
     if let Ok(broken) = std::env::var(BROKEN) {
         for name in ["first", "second"] {
             let most = if name == broken { 3 } else { u64::MAX };
-            Storm::<Count>::new().named(name).invariant("small", move |count| count.0 <= most).test();
+            Storm::<Count>::new()
+                .named(name)
+                .invariant("small", move |count| count.0 <= most)
+                .test();
         }
         return;
     }
@@ -58,8 +72,14 @@ fn several_storms_warn_fail_and_replay() {
     let said = run("", "several_storms_warn --test-threads 1", 0);
     assert!(said.contains("never took effect") && said.contains("judged: answers"), "{said}");
     for broken in ["first", "second"] {
-        let said = run(broken, "--exact plain_tests::several_storms_warn_fail_and_replay --nocapture", 101);
-        let again = said.lines().find_map(|line| line.strip_prefix("  again: cargo test -p squall-sim --test library -- "));
+        let said = run(
+            broken,
+            "--exact plain_tests::several_storms_warn_fail_and_replay --nocapture",
+            101,
+        );
+        let again = said.lines().find_map(|line| {
+            line.strip_prefix("  again: cargo test -p squall-sim --test library -- ")
+        });
         assert!(run(broken, again.expect(&said), 10).contains("as recorded"));
     }
 }

@@ -1,6 +1,8 @@
-//! Records as files: a written record reads back, a damaged one is refused with its place, and an existing one stays.
+//! Records as files: a written record reads back, a damaged one is refused with its place, and an
+//! existing one stays.
 //!
-//! Not here: the demands of a record's status (`campaign.rs`), the command that replays it (`cli/`).
+//! Not here: the demands of a record's status (`campaign.rs`), the command that replays it
+//! (`cli/`).
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
@@ -49,14 +51,28 @@ fn decision() -> impl Strategy<Value = Decision> {
         last_index,
         occurrence,
     });
-    let message = (name, any::<bool>(), any::<bool>(), prop::option::of(any::<u64>()), any::<u64>());
+    let message =
+        (name, any::<bool>(), any::<bool>(), prop::option::of(any::<u64>()), any::<u64>());
     prop_oneof![
         message.prop_map(|(message, lost, reordered, copy, delay)| {
-            Decision::Message { message, lost, reordered, copy: copy.map(Nanos), delay: Nanos(delay) }
+            Decision::Message {
+                message,
+                lost,
+                reordered,
+                copy: copy.map(Nanos),
+                delay: Nanos(delay),
+            }
         }),
-        (text(), prop::collection::vec(any::<u64>(), 0..4)).prop_map(|(fault, nodes)| Decision::Target { fault, nodes }),
-        (any::<u64>(), any::<u64>(), any::<u64>(), any::<u64>())
-            .prop_map(|(node, lost_bytes, writes, kept)| Decision::PowerLoss { node, lost_bytes, writes, kept }),
+        (text(), prop::collection::vec(any::<u64>(), 0..4))
+            .prop_map(|(fault, nodes)| Decision::Target { fault, nodes }),
+        (any::<u64>(), any::<u64>(), any::<u64>(), any::<u64>()).prop_map(
+            |(node, lost_bytes, writes, kept)| Decision::PowerLoss {
+                node,
+                lost_bytes,
+                writes,
+                kept
+            }
+        ),
     ]
 }
 
@@ -71,7 +87,8 @@ prop_compose! {
         bug in prop::option::of(text()),
         property in prop::sample::select(Property::ALL.to_vec()),
         message in text(),
-        (trace_hash, plan_hash, fingerprint, tape_dropped) in (any::<u64>(), any::<u64>(), text(), any::<u64>()),
+        (trace_hash, plan_hash, fingerprint, tape_dropped) in
+            (any::<u64>(), any::<u64>(), text(), any::<u64>()),
         marks in prop::sample::subsequence(Mark::ALL.to_vec(), 0..5),
         seed: u64,
         arena in prop::sample::select(ArenaKind::ALL.to_vec()),
@@ -176,26 +193,40 @@ fn edited(text: &str, edits: &[Edit]) -> String {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { failure_persistence: None, max_shrink_iters: 400, ..squall_effort::cases(256) })]
+    #![
+        proptest_config(
+            ProptestConfig {
+                failure_persistence: None, max_shrink_iters: 400, ..squall_effort::cases(256)
+            }
+        )
+    ]
 
     #[test]
     fn what_is_written_reads_back(record in record()) {
         let text = record.to_ron();
-        let back = Record::parse("record.ron", &text).map_err(|error| TestCaseError::fail(format!("{error}\n{text}")))?;
+        let back = Record::parse("record.ron", &text)
+            .map_err(|error| TestCaseError::fail(format!("{error}\n{text}")))?;
         prop_assert_eq!(back.to_ron(), text, "the text is canonical");
         prop_assert_eq!(back, record);
     }
 
-    /// A damaged record is refused with a place in the text, or is another valid one. It must never cause a panic.
+    /// A damaged record is refused with a place in the text, or is another valid one. It must never
+    /// cause a panic.
     #[test]
     fn a_damaged_record_is_refused_or_good(edits in prop::collection::vec(edit(), 1..4)) {
         let text = edited(&sample().to_ron(), &edits);
         match Record::parse("record.ron", &text) {
-            Ok(record) => prop_assert_eq!(Record::parse("record.ron", &record.to_ron()), Ok(record)),
+            Ok(record) =>
+                prop_assert_eq!(Record::parse("record.ron", &record.to_ron()), Ok(record)),
             Err(error) => {
                 let line = text.split('\n').nth(error.line - 1);
                 let width = line.map(|line| line.chars().count());
-                prop_assert!(width.is_some_and(|width| (1..=width + 1).contains(&error.column)), "{} {:?}", error, line);
+                prop_assert!(
+                    width.is_some_and(|width| (1..=width + 1).contains(&error.column)),
+                    "{} {:?}",
+                    error,
+                    line
+                );
                 prop_assert!(!error.found.is_empty() && !error.expected.is_empty(), "{}", error);
             }
         }
@@ -206,7 +237,11 @@ proptest! {
 fn a_record_cut_anywhere_is_refused() {
     let text = sample().to_ron();
     let end = text.trim_end().len();
-    for at in (0..end).filter(|at| text.is_char_boundary(*at)).step_by(squall_effort::pick(59, 7)).chain([end - 1]) {
+    for at in (0..end)
+        .filter(|at| text.is_char_boundary(*at))
+        .step_by(squall_effort::pick(59, 7))
+        .chain([end - 1])
+    {
         let error = Record::parse("record.ron", &text[..at]).expect_err("a part of a record");
         assert!(error.line <= text[..at].lines().count() + 1, "{at}: {error}");
     }
@@ -216,7 +251,10 @@ fn a_record_cut_anywhere_is_refused() {
 fn only_the_formats_that_are_known_are_read() {
     let text = Record { format: 1, ..sample() }.to_ron();
     for (format, good) in [("0", false), ("1", true), ("3", false), ("4294967295", false)] {
-        let read = Record::parse("record.ron", &text.replacen("format: 1,", &format!("format: {format},"), 1));
+        let read = Record::parse(
+            "record.ron",
+            &text.replacen("format: 1,", &format!("format: {format},"), 1),
+        );
         assert_eq!(read.is_ok(), good, "{format}: {read:?}");
         if let Err(error) = read {
             assert_eq!((error.line, error.column), (3, 13), "{error}");
@@ -227,8 +265,8 @@ fn only_the_formats_that_are_known_are_read() {
     assert!(Record::parse("record.ron", &text.replacen("    format: 1,\n", "", 1)).is_err());
 }
 
-/// Every optional field of a plan was added after the first records, and more will be. An earlier release wrote the same text
-/// without the field, and the hash of that text.
+/// Every optional field of a plan was added after the first records, and more will be. An earlier
+/// release wrote the same text without the field, and the hash of that text.
 #[test]
 fn a_record_of_a_release_that_knew_fewer_fields_is_not_edited() {
     let hash = |plan: &str| {
@@ -237,7 +275,14 @@ fn a_record_of_a_release_that_knew_fewer_fields_is_not_edited() {
         hex(fold.value())
     };
     let (record, today) = (Record { format: 1, ..sample() }, plan(7).to_ron());
-    let later = ["pre_vote", "forward_proposals", "segment_bytes", "zero_ahead_bytes", "log_cache_bytes_max", "forwards_max"];
+    let later = [
+        "pre_vote",
+        "forward_proposals",
+        "segment_bytes",
+        "zero_ahead_bytes",
+        "log_cache_bytes_max",
+        "forwards_max",
+    ];
     let mut then = today.clone();
     for field in later {
         let at = then.find(&format!("{field}: ")).unwrap();
@@ -246,14 +291,26 @@ fn a_record_of_a_release_that_knew_fewer_fields_is_not_edited() {
         let range = if then[end..].starts_with(',') { at..end + 2 } else { at - 2..end };
         then.replace_range(range, "");
         let indented = |plan: &str| plan.trim_end().replace('\n', "\n    ");
-        let text = record.to_ron().replace(&indented(&today), &indented(&then)).replace(&record.plan_hash, &hash(&then));
+        let text = record
+            .to_ron()
+            .replace(&indented(&today), &indented(&then))
+            .replace(&record.plan_hash, &hash(&then));
         let read = Record::parse("earlier.ron", &text).unwrap();
         assert!(!read.is_edited(), "without {field}:\n{text}");
-        assert!(!Record::parse("again.ron", &read.to_ron()).unwrap().is_edited(), "written again by this release");
+        assert!(
+            !Record::parse("again.ron", &read.to_ron()).unwrap().is_edited(),
+            "written again by this release"
+        );
         let edited = text.replacen("nodes: ", "nodes:  /* as many */ ", 1);
-        assert!(!Record::parse("layout.ron", &edited).unwrap().is_edited(), "without {field}, and with a comment");
+        assert!(
+            !Record::parse("layout.ron", &edited).unwrap().is_edited(),
+            "without {field}, and with a comment"
+        );
         let edited = text.replacen("heartbeat: \"50ms\"", "heartbeat: \"51ms\"", 1);
-        assert!(edited != text && Record::parse("edited.ron", &edited).unwrap().is_edited(), "without {field}, and edited");
+        assert!(
+            edited != text && Record::parse("edited.ron", &edited).unwrap().is_edited(),
+            "without {field}, and edited"
+        );
     }
 }
 
@@ -266,8 +323,10 @@ fn folder(test: &str) -> PathBuf {
 }
 
 fn names(folder: &Path) -> Vec<String> {
-    let mut names: Vec<_> =
-        fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
+    let mut names: Vec<_> = fs::read_dir(folder)
+        .unwrap()
+        .map(|entry| entry.unwrap().file_name().into_string().unwrap())
+        .collect();
     names.sort();
     names
 }
@@ -281,7 +340,8 @@ fn a_file_is_there_whole_and_nothing_beside_it() {
     assert!(sample().file_name().starts_with("storm-") && sample().file_name().ends_with(".ron"));
 }
 
-/// A dead writer left a partial file. A search for records must ignore it, and it must not disturb the next writer.
+/// A dead writer left a partial file. A search for records must ignore it, and it must not disturb
+/// the next writer.
 #[test]
 fn what_a_dead_writer_left_is_no_record() {
     let folder = folder("dead-writer");
@@ -293,17 +353,28 @@ fn what_a_dead_writer_left_is_no_record() {
     assert_eq!(sample().write(&folder).unwrap(), path);
     assert_eq!(Record::read(&path), Ok(sample()));
     assert_eq!(files(&folder).unwrap(), [path]);
-    assert_eq!(names(&folder), [sample().file_name()], "the part was replaced and renamed, not left");
+    assert_eq!(
+        names(&folder),
+        [sample().file_name()],
+        "the part was replaced and renamed, not left"
+    );
 }
 
 #[test]
 fn what_a_person_wrote_survives_the_same_failure() {
     let folder = folder("edited");
     let path = sample().write(&folder).unwrap();
-    let edited = format!("// mine\n{}", fs::read_to_string(&path).unwrap().replacen("New", "Open(\"known\")", 1));
+    let edited = format!(
+        "// mine\n{}",
+        fs::read_to_string(&path).unwrap().replacen("New", "Open(\"known\")", 1)
+    );
     fs::write(&path, &edited).unwrap();
     let again = Record { message: "said otherwise".to_owned(), trace_hash: hex(9), ..sample() };
-    assert_eq!(again.write(&folder).unwrap(), path, "the same plan violates the same property: the same file");
+    assert_eq!(
+        again.write(&folder).unwrap(),
+        path,
+        "the same plan violates the same property: the same file"
+    );
     assert_eq!(fs::read_to_string(&path).unwrap(), edited);
     assert_eq!(Record::read(&path).unwrap().status, Status::Open("known".to_owned()));
 }
@@ -316,11 +387,16 @@ fn other_failures_are_other_files() {
     let other_bug = Record { bug: Some("X01".to_owned()), ..sample() };
     let mut odd = sample();
     odd.plan.scenario = "../Straße/x".to_owned();
-    let mut paths: Vec<_> =
-        [sample(), other_plan, other_property, other_bug, odd].map(|record| record.write(&folder).unwrap()).into();
+    let mut paths: Vec<_> = [sample(), other_plan, other_property, other_bug, odd]
+        .map(|record| record.write(&folder).unwrap())
+        .into();
     paths.sort();
     paths.dedup();
-    assert_eq!((paths.len(), files(&folder).unwrap()), (5, paths), "all in this folder, whatever their names");
+    assert_eq!(
+        (paths.len(), files(&folder).unwrap()),
+        (5, paths),
+        "all in this folder, whatever their names"
+    );
 }
 
 #[test]

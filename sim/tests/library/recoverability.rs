@@ -1,8 +1,11 @@
-//! A node that halts without a reason is a violation; one with a reason is not. Faults of disks are deterministic.
+//! A node that halts without a reason is a violation; one with a reason is not. Faults of disks are
+//! deterministic.
 //!
-//! Not here: the arithmetic of the atlas (`run/atlas.rs`), the disk itself (`disk/tests.rs`), the bundled scenarios.
+//! Not here: the arithmetic of the atlas (`run/atlas.rs`), the disk itself (`disk/tests.rs`), the
+//! bundled scenarios.
 
-#![cfg(not(feature = "unordered"))] // With planted nondeterminism, every verdict is `Nondeterminism`.
+// With planted nondeterminism, every verdict is `Nondeterminism`.
+#![cfg(not(feature = "unordered"))]
 
 use std::sync::Arc;
 
@@ -18,30 +21,52 @@ use squall_sim::world::World;
 
 fn plan(more: &str, seed: u64) -> Arc<Plan> {
     let text = format!(r#"Scenario(nodes: 3, safety: "2s", clients: [Kv()], {more})"#);
-    Arc::new(Plan::draw("brief", &Scenario::parse("brief.ron", &text).expect("a valid scenario"), seed))
+    Arc::new(Plan::draw(
+        "brief",
+        &Scenario::parse("brief.ron", &text).expect("a valid scenario"),
+        seed,
+    ))
 }
 
 fn run(plan: Arc<Plan>) -> Judged {
     judge(plan, &KvSubject, How::default()).expect("valid settings")
 }
 
-/// Node 2 refuses the empty folder of its first boot. Its disk is whole, so it has no reason to halt.
+/// Node 2 refuses the empty folder of its first boot. Its disk is whole, so it has no reason to
+/// halt.
 #[test]
 fn a_node_that_gives_up_for_nothing_violates_recoverability() {
     let lazy = |node: u64, config: &mut squall_raft::config::Config| config.initialize = node != 2;
-    let run = Run::<KvSubject, World<Node<Kv>>>::with_engine(plan("", 1), KvSubject, Options::default(), lazy, &mut ());
+    let run = Run::<KvSubject, World<Node<Kv>>>::with_engine(
+        plan("", 1),
+        KvSubject,
+        Options::default(),
+        lazy,
+        &mut (),
+    );
     let run = run.expect("valid settings");
     let violation = run.finish(&mut ()).violation.expect("node 2 gives up");
     assert_eq!(violation.property, Property::Recoverability);
-    assert!(violation.message.starts_with("check halts: node 2 gave up at "), "{}", violation.message);
+    assert!(
+        violation.message.starts_with("check halts: node 2 gave up at "),
+        "{}",
+        violation.message
+    );
 }
 
 #[test]
 fn a_node_whose_disk_failed_may_give_up_and_is_started_again() {
-    let judged = run(plan(r#"faults: [(when: At("1s"), what: DiskErrors(who: Node(2), on: [Write, Sync], times: 1))]"#, 1));
+    let judged = run(plan(
+        r#"faults: [(when: At("1s"), what: DiskErrors(who: Node(2), on: [Write, Sync], times: 1))]"#,
+        1,
+    ));
     assert_eq!(judged.failure, None);
     let marks = judged.outcome.expect("an outcome").marks;
-    assert!(marks.contains_key(&Mark::DiskErrorHaltedNode) && marks.contains_key(&Mark::HaltedNodeCameBack), "{marks:?}");
+    assert!(
+        marks.contains_key(&Mark::DiskErrorHaltedNode)
+            && marks.contains_key(&Mark::HaltedNodeCameBack),
+        "{marks:?}"
+    );
 }
 
 /// Two of three disks must never be damaged, whatever the faults are.
@@ -58,7 +83,8 @@ fn the_atlas_leaves_a_quorum_of_whole_disks() {
     }
 }
 
-/// Every kind of disk fault, run twice, with and without checkers. Only the seed may determine the run.
+/// Every kind of disk fault, run twice, with and without checkers. Only the seed may determine the
+/// run.
 #[test]
 fn storms_of_disks_are_of_the_seed_alone() {
     let scenario = load("disks/any").expect("bundled").remove(0).scenario().expect("valid");
@@ -67,9 +93,11 @@ fn storms_of_disks_are_of_the_seed_alone() {
         let twice = How { twice: true, ..How::default() };
         let first = judge(Arc::clone(&plan), &KvSubject, twice).expect("valid settings");
         assert_eq!(first.failure, None, "seed {seed}");
-        let unwatched = How { options: Options { checks: false, ..Options::default() }, ..How::default() };
+        let unwatched =
+            How { options: Options { checks: false, ..Options::default() }, ..How::default() };
         let second = judge(plan, &KvSubject, unwatched).expect("valid settings");
-        let hash = |judged: &Judged| judged.outcome.as_ref().map(|outcome| (outcome.hash, outcome.events));
+        let hash =
+            |judged: &Judged| judged.outcome.as_ref().map(|outcome| (outcome.hash, outcome.events));
         assert_eq!(hash(&first), hash(&second), "seed {seed}");
     }
 }
@@ -77,6 +105,8 @@ fn storms_of_disks_are_of_the_seed_alone() {
 #[test]
 fn misdirected_writes_of_all_nodes_hit_as_many_as_the_atlas_allows() {
     let outcome =
-        run(plan(r#"faults: [(when: At("1s"), what: Misdirect(who: All, writes: 1))]"#, 1)).outcome.expect("an outcome");
+        run(plan(r#"faults: [(when: At("1s"), what: Misdirect(who: All, writes: 1))]"#, 1))
+            .outcome
+            .expect("an outcome");
     assert_eq!(outcome.marks.get(&Mark::WriteWentAstray), Some(&1));
 }

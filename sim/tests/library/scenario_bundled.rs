@@ -1,6 +1,9 @@
 //! The bundled scenarios: embedded, valid, without lint warnings, and worth running.
 
-#![expect(clippy::disallowed_methods, reason = "insta names snapshots after the test that takes them")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "insta names snapshots after the test that takes them"
+)]
 
 use std::path::Path;
 
@@ -8,8 +11,8 @@ use proptest::prelude::*;
 use squall_sim::plan::{Plan, When};
 use squall_sim::scenario::lint::{Severity, lint};
 use squall_sim::scenario::{
-    Cut, DiskFailure, Event, Expect, Fault, Kv, Load, Mark, MessageKind, Nanos, OpKind, Property, Range, Scenario, Target, What,
-    When as Trigger, bundled, load,
+    Cut, DiskFailure, Event, Expect, Fault, Kv, Load, Mark, MessageKind, Nanos, OpKind, Property,
+    Range, Scenario, Target, What, When as Trigger, bundled, load,
 };
 
 #[test]
@@ -27,7 +30,8 @@ fn every_file_of_the_folder_is_bundled() {
 #[test]
 fn no_advice_is_left_for_any_of_them() {
     for source in bundled() {
-        let findings: Vec<_> = lint(&source.file, &source.text).iter().map(ToString::to_string).collect();
+        let findings: Vec<_> =
+            lint(&source.file, &source.text).iter().map(ToString::to_string).collect();
         assert_eq!(findings, Vec::<String>::new());
     }
 }
@@ -41,7 +45,9 @@ fn each_loads_by_its_name_and_passes_unless_it_is_about_a_limit() {
             "quorum-loss" | "disks/two-of-three" | "disks/every-disk" => Expect::Progresses,
             "narrow-quorum" => Expect::ServesWithin(Nanos::ms(3_000)),
             "lost-majority" => Expect::Unavailable,
-            "disks/lost-promises" => Expect::Violates(Property::from_name("acknowledged-durable").unwrap()),
+            "disks/lost-promises" => {
+                Expect::Violates(Property::from_name("acknowledged-durable").unwrap())
+            }
             _ => Expect::Pass,
         };
         assert_eq!(source.scenario().unwrap().expect, expect, "{}", source.name);
@@ -58,7 +64,11 @@ fn each_has_time_for_clients_around_its_faults() {
         }
         for seed in 0..squall_effort::pick(2, 20) {
             let plan = Plan::draw(&source.name, &scenario, seed);
-            assert!(plan.clients.len() >= 4 || crate::SPARSE.contains(&source.name.as_str()), "{}", source.name);
+            assert!(
+                plan.clients.len() >= 4 || crate::SPARSE.contains(&source.name.as_str()),
+                "{}",
+                source.name
+            );
             for fault in plan.faults.iter().filter(|_| !source.name.starts_with("handles/")) {
                 let start = match fault.when {
                     When::At(at) => at,
@@ -68,7 +78,8 @@ fn each_has_time_for_clients_around_its_faults() {
             }
             // A swarm may leave all kinds out.
             if !scenario.swarm
-                && !["busy-disk", "calm", "lossy-network", "slow-commands", "weather"].contains(&source.name.as_str())
+                && !["busy-disk", "calm", "lossy-network", "slow-commands", "weather"]
+                    .contains(&source.name.as_str())
             {
                 assert!(!plan.faults.is_empty(), "{} seed {seed}", source.name);
             }
@@ -80,18 +91,28 @@ fn each_has_time_for_clients_around_its_faults() {
 fn all_kinds_of_faults_and_all_marks_are_in_use() {
     let scenarios: Vec<_> = bundled().iter().map(|source| source.scenario().unwrap()).collect();
     for kind in What::KINDS {
-        assert!(scenarios.iter().any(|scenario| scenario.faults.iter().any(|fault| fault.what.kind() == kind)), "{kind}");
+        assert!(
+            scenarios
+                .iter()
+                .any(|scenario| scenario.faults.iter().any(|fault| fault.what.kind() == kind)),
+            "{kind}"
+        );
     }
-    let unused: Vec<_> =
-        Mark::ALL.iter().filter(|mark| !scenarios.iter().any(|s| s.sometimes.contains(mark))).map(|mark| mark.name()).collect();
+    let unused: Vec<_> = Mark::ALL
+        .iter()
+        .filter(|mark| !scenarios.iter().any(|s| s.sometimes.contains(mark)))
+        .map(|mark| mark.name())
+        .collect();
     // Bundled scenarios must reach their marks in the arena `world`, which has no older releases.
     assert_eq!(unused, ["older_release_left_behind"]);
 }
 
 #[test]
 fn advice_names_what_is_unwise_and_where() {
-    let text = "// Short.\nScenario(\n    nodes: 3,\n    safety: \"1s\",\n    clients: [Kv(count: 2, keys: 1, mix: (put: 1))],\n    \
-                faults: [(when: At(\"10ms\"), until: \"1s\", what: Kill(Leader))],\n)\n";
+    let text = "// Short.\n\
+             Scenario(\n    nodes: 3,\n    safety: \"1s\",\n    clients: [Kv(count: 2, keys: 1, \
+             mix: (put: 1))],\n    faults: [(when: At(\"10ms\"), until: \"1s\", what: \
+             Kill(Leader))],\n)\n";
     let findings: Vec<_> = lint("weak.ron", text).iter().map(ToString::to_string).collect();
     insta::assert_snapshot!(findings.join("\n"));
     assert!(lint("weak.ron", text).iter().any(|finding| finding.severity == Severity::Error));
@@ -109,7 +130,9 @@ fn nanos() -> impl Strategy<Value = Nanos> + Clone {
     prop_oneof![(0..20_000_u64).prop_map(Nanos::ms), any::<u64>().prop_map(Nanos)]
 }
 
-fn range<T: Copy + std::fmt::Debug>(of: impl Strategy<Value = T> + Clone) -> impl Strategy<Value = Range<T>> {
+fn range<T: Copy + std::fmt::Debug>(
+    of: impl Strategy<Value = T> + Clone,
+) -> impl Strategy<Value = Range<T>> {
     (of.clone(), of).prop_map(|(low, high)| Range { low, high })
 }
 
@@ -151,29 +174,52 @@ fn what() -> impl Strategy<Value = What> {
         target().prop_map(What::HandOver),
         target().prop_map(What::Members),
         cut().prop_map(What::Cut),
-        (cut(), range(nanos()), range(nanos())).prop_map(|(cut, down, up)| What::Flap { cut, down, up }),
-        (target(), target(), prop::option::of(range(nanos())), prop::option::of(range(any::<u32>()))).prop_map(
-            |(from, to, latency, loss_ppm)| What::Link {
+        (cut(), range(nanos()), range(nanos())).prop_map(|(cut, down, up)| What::Flap {
+            cut,
+            down,
+            up
+        }),
+        (
+            target(),
+            target(),
+            prop::option::of(range(nanos())),
+            prop::option::of(range(any::<u32>()))
+        )
+            .prop_map(|(from, to, latency, loss_ppm)| What::Link {
                 from,
                 to,
                 latency,
                 loss_ppm,
                 duplicate_ppm: None,
                 reorder_ppm: loss_ppm
-            }
-        ),
-        (target(), target(), message_kinds(), prop::option::of(range(nanos())), prop::option::of(range(any::<u32>())))
-            .prop_map(|(from, to, kinds, latency, loss_ppm)| What::Messages { from, to, kinds, latency, loss_ppm }),
-        (target(), target(), range(any::<u64>())).prop_map(|(from, to, bytes_per_second)| What::Bandwidth {
+            }),
+        (
+            target(),
+            target(),
+            message_kinds(),
+            prop::option::of(range(nanos())),
+            prop::option::of(range(any::<u32>()))
+        )
+            .prop_map(|(from, to, kinds, latency, loss_ppm)| What::Messages {
+                from,
+                to,
+                kinds,
+                latency,
+                loss_ppm
+            }),
+        (target(), target(), range(any::<u64>())).prop_map(|(from, to, bytes_per_second)| {
+            What::Bandwidth { from, to, bytes_per_second }
+        }),
+        (target(), target(), range(any::<u32>())).prop_map(|(from, to, ppm)| What::Garble {
             from,
             to,
-            bytes_per_second
+            ppm
         }),
-        (target(), target(), range(any::<u32>())).prop_map(|(from, to, ppm)| What::Garble { from, to, ppm }),
         (target(), target()).prop_map(|(from, to)| What::Reset { from, to }),
         (target(), range(nanos())).prop_map(|(who, fsync)| What::SlowFsync { who, fsync }),
         target().prop_map(What::StallDisk),
-        (target(), range(any::<u32>())).prop_map(|(who, rate_ppm)| What::ClockRate { who, rate_ppm }),
+        (target(), range(any::<u32>()))
+            .prop_map(|(who, rate_ppm)| What::ClockRate { who, rate_ppm }),
         (target(), range(nanos())).prop_map(|(who, by)| What::ClockJump { who, by }),
         disk(),
     ]
@@ -183,16 +229,19 @@ fn disk() -> impl Strategy<Value = What> {
     let kinds = vec![OpKind::Write, OpKind::Sync, OpKind::Read, OpKind::Meta];
     let error = prop::sample::select(vec![DiskFailure::Io, DiskFailure::NoSpace]);
     prop_oneof![
-        (target(), prop::sample::subsequence(kinds, 0..4), error, prop::option::of(range(0..9_u64)))
+        (
+            target(),
+            prop::sample::subsequence(kinds, 0..4),
+            error,
+            prop::option::of(range(0..9_u64))
+        )
             .prop_map(|(who, on, error, times)| What::DiskErrors { who, on, error, times }),
         (target(), range(any::<u64>())).prop_map(|(who, free)| What::FullDisk { who, free }),
         target().prop_map(What::LyingFsync),
-        (target(), range(0..9_u64), range(0..1_100_000_u32)).prop_map(|(who, bits, within_ppm)| What::BitRot {
-            who,
-            bits,
-            within_ppm
-        }),
-        (target(), range(0..9_u64), range(0..9_u64)).prop_map(|(who, reads, writes)| What::Misdirect { who, reads, writes }),
+        (target(), range(0..9_u64), range(0..1_100_000_u32))
+            .prop_map(|(who, bits, within_ppm)| What::BitRot { who, bits, within_ppm }),
+        (target(), range(0..9_u64), range(0..9_u64))
+            .prop_map(|(who, reads, writes)| What::Misdirect { who, reads, writes }),
         target().prop_map(What::WipeDisk),
         target().prop_map(What::ReorderDisk),
     ]
@@ -202,10 +251,30 @@ fn trigger() -> impl Strategy<Value = Trigger> {
     prop_oneof![
         nanos().prop_map(Trigger::At),
         (nanos(), nanos()).prop_map(|(low, high)| Trigger::Between(low, high)),
-        (prop::sample::select(Event::ALL.to_vec()), target(), range(any::<u64>()), nanos(), range(nanos()), any::<u64>())
-            .prop_map(|(event, who, nth, after, plus, times)| Trigger::On { event, who, nth, after, plus, times }),
+        (
+            prop::sample::select(Event::ALL.to_vec()),
+            target(),
+            range(any::<u64>()),
+            nanos(),
+            range(nanos()),
+            any::<u64>()
+        )
+            .prop_map(|(event, who, nth, after, plus, times)| Trigger::On {
+                event,
+                who,
+                nth,
+                after,
+                plus,
+                times
+            }),
         (target(), range(any::<u64>()), nanos(), prop::option::of(any::<bool>()), any::<u64>())
-            .prop_map(|(who, nth, after, executed, times)| Trigger::DiskOp { who, nth, after, executed, times }),
+            .prop_map(|(who, nth, after, executed, times)| Trigger::DiskOp {
+                who,
+                nth,
+                after,
+                executed,
+                times
+            }),
     ]
 }
 
@@ -239,8 +308,14 @@ prop_compose! {
         Scenario {
             never: Vec::new(),
             nodes, safety, settle_election_timeouts: 40, engine: Default::default(),
-            clients: vec![Kv { keys, load, ..Kv::default() }], network: Default::default(), disk: Default::default(),
-            clocks: Vec::new(), faults, swarm, sometimes, expect: if stalls { Expect::Stalls } else { Expect::Pass },
+            clients: vec![Kv { keys, load, ..Kv::default() }],
+            network: Default::default(),
+            disk: Default::default(),
+            clocks: Vec::new(),
+            faults,
+            swarm,
+            sometimes,
+            expect: if stalls { Expect::Stalls } else { Expect::Pass },
         }
     }
 }
@@ -251,7 +326,8 @@ proptest! {
     #[test]
     fn what_is_written_reads_back(scenario in scenario()) {
         let text = ron::to_string(&scenario).unwrap();
-        let back: Scenario = ron::from_str(&text).map_err(|error| TestCaseError::fail(format!("{error}: {text}")))?;
+        let back: Scenario =
+            ron::from_str(&text).map_err(|error| TestCaseError::fail(format!("{error}: {text}")))?;
         prop_assert_eq!(back, scenario);
     }
 
@@ -269,22 +345,36 @@ proptest! {
 
     /// The same with one fault at a time that is likely to be valid.
     #[test]
-    fn a_valid_fault_draws_valid_plans(fault in fault(), ms in 0..9_000_u64, span in 1..900_u64, seed: u64, swarm: bool) {
+    fn a_valid_fault_draws_valid_plans(
+        fault in fault(), ms in 0..9_000_u64, span in 1..900_u64, seed: u64, swarm: bool
+    ) {
         let mut scenario = load("calm").unwrap()[0].scenario().unwrap();
         let when = match fault.when {
             Trigger::On { event, .. } => {
-                let (nth, plus) = (Range { low: 1, high: span }, Range { low: Nanos(0), high: Nanos::ms(span) });
-                Trigger::On { event, who: Target::Any, nth, after: Nanos::ms(ms / 2), plus, times: span % 9 + 1 }
+                let (nth, plus) =
+                    (Range { low: 1, high: span }, Range { low: Nanos(0), high: Nanos::ms(span) });
+                Trigger::On {
+                    event,
+                    who: Target::Any,
+                    nth,
+                    after: Nanos::ms(ms / 2),
+                    plus,
+                    times: span % 9 + 1
+                }
             }
             Trigger::DiskOp { executed, .. } => {
                 let nth = Range { low: 1, high: span };
-                Trigger::DiskOp { who: Target::Any, nth, after: Nanos::ms(ms / 2), executed, times: span % 9 + 1 }
+                Trigger::DiskOp {
+                    who: Target::Any, nth, after: Nanos::ms(ms / 2), executed, times: span % 9 + 1
+                }
             }
             _ => Trigger::Between(Nanos::ms(ms / 2), Nanos::ms(ms / 2 + span)),
         };
         let permanent = fault.permanent && !fault.what.is_instant();
-        let lasts = (!fault.what.is_instant() && !permanent).then_some(Range { low: Nanos::ms(1), high: Nanos::ms(span) });
-        let every = fault.every.filter(|_| matches!(when, Trigger::Between(..))).map(|_| Range::fixed(Nanos::ms(span)));
+        let lasts = (!fault.what.is_instant() && !permanent)
+            .then_some(Range { low: Nanos::ms(1), high: Nanos::ms(span) });
+        let every = fault.every.filter(|_| matches!(when, Trigger::Between(..)))
+            .map(|_| Range::fixed(Nanos::ms(span)));
         scenario.swarm = swarm;
         scenario.faults = vec![Fault { when, every, until: None, lasts, permanent, ..fault }];
         if scenario.validate().is_ok() {

@@ -1,6 +1,9 @@
 //! Bad scenarios: each is refused with its line and column, the found text and the expected one.
 
-#![expect(clippy::disallowed_methods, reason = "insta names snapshots after the test that takes them")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "insta names snapshots after the test that takes them"
+)]
 
 use proptest::prelude::*;
 use squall_sim::plan::Plan;
@@ -13,9 +16,12 @@ fn cases() -> Vec<(&'static str, String)> {
     let with = |line: &str| format!("{HEAD}    {line}\n)\n");
     let fault = |fault: &str| with(&format!("faults: [({fault})],"));
     let at = |what: &str| fault(&format!("when: At(\"4s\"), what: {what}"));
-    let kv = |kv: &str| format!("Scenario(\n    nodes: 5,\n    safety: \"12s\",\n    clients: [Kv({kv})],\n)\n");
-    let top =
-        |nodes: &str, safety: &str| format!("Scenario(\n    nodes: {nodes},\n    safety: {safety},\n    clients: [Kv()],\n)\n");
+    let kv = |kv: &str| {
+        format!("Scenario(\n    nodes: 5,\n    safety: \"12s\",\n    clients: [Kv({kv})],\n)\n")
+    };
+    let top = |nodes: &str, safety: &str| {
+        format!("Scenario(\n    nodes: {nodes},\n    safety: {safety},\n    clients: [Kv()],\n)\n")
+    };
     vec![
         // Files that are not scenarios.
         ("empty", String::new()),
@@ -36,7 +42,10 @@ fn cases() -> Vec<(&'static str, String)> {
         ("field twice", with("nodes: 4,")),
         ("unknown field", with("color: 4,")),
         ("misspelt field", with("fautls: [],")),
-        ("misspelt field in a fault", fault("when: At(\"4s\"), untill: \"5s\", what: Kill(Leader)")),
+        (
+            "misspelt field in a fault",
+            fault("when: At(\"4s\"), untill: \"5s\", what: Kill(Leader)"),
+        ),
         ("unknown kind of fault", at("Explode(Leader)")),
         ("misspelt kind of fault", at("Killl(Leader)")),
         ("misspelt target", at("Kill(leader)")),
@@ -91,7 +100,10 @@ fn cases() -> Vec<(&'static str, String)> {
         ("clock twice", with("clocks: [(who: All), (who: All)],")),
         ("mark twice", with("sometimes: [\"busy\", \"busy\"],")),
         // Semantics: clients.
-        ("no clients", "Scenario(\n    nodes: 5,\n    safety: \"12s\",\n    clients: [],\n)".into()),
+        (
+            "no clients",
+            "Scenario(\n    nodes: 5,\n    safety: \"12s\",\n    clients: [],\n)".into(),
+        ),
         ("group of none", kv("count: 0")),
         ("no keys", kv("keys: (0, 2)")),
         ("no operations", kv("mix: (get: 0)")),
@@ -106,26 +118,53 @@ fn cases() -> Vec<(&'static str, String)> {
         ("ends before it begins", fault("when: At(\"4s\"), until: \"3s\", what: Kill(Leader)")),
         ("ends when it begins", fault("when: At(\"4s\"), until: \"4s\", what: Kill(Leader)")),
         ("ends after the phase", fault("when: At(\"4s\"), until: \"13s\", what: Kill(Leader)")),
-        ("lasts beyond the phase", fault("when: At(\"4s\"), lasts: (\"1s\", \"9s\"), what: Kill(Leader)")),
+        (
+            "lasts beyond the phase",
+            fault("when: At(\"4s\"), lasts: (\"1s\", \"9s\"), what: Kill(Leader)"),
+        ),
         ("lasts no time", fault("when: At(\"4s\"), lasts: \"0s\", what: Kill(Leader)")),
         ("two ends", fault("when: At(\"4s\"), until: \"5s\", lasts: \"1s\", what: Kill(Leader)")),
-        ("every with until", fault("when: At(\"4s\"), every: \"1s\", until: \"5s\", what: Kill(Leader)")),
+        (
+            "every with until",
+            fault("when: At(\"4s\"), every: \"1s\", until: \"5s\", what: Kill(Leader)"),
+        ),
         ("every with On", fault("when: On(event: Append), every: \"1s\", what: Kill(Leader)")),
         ("every instant", fault("when: At(\"4s\"), every: \"0s\", what: Kill(Leader)")),
         ("the zeroth time", fault("when: On(event: Append, nth: 0), what: Kill(Leader)")),
         ("never", fault("when: On(event: Append, times: 0), what: Kill(Leader)")),
         ("counts too late", fault("when: On(event: Append, after: \"12s\"), what: Kill(Leader)")),
         ("more than certain", fault("when: At(\"4s\"), chance_ppm: 2_000_000, what: Kill(Leader)")),
-        ("end of a permanent fault", fault("when: At(\"4s\"), permanent: true, lasts: \"1s\", what: Kill(Leader)")),
-        ("until and permanent", fault("when: At(\"4s\"), until: \"5s\", permanent: true, what: Kill(Leader)")),
-        ("permanent campaign", fault("when: At(\"4s\"), permanent: true, what: Campaign(Follower)")),
+        (
+            "end of a permanent fault",
+            fault("when: At(\"4s\"), permanent: true, lasts: \"1s\", what: Kill(Leader)"),
+        ),
+        (
+            "until and permanent",
+            fault("when: At(\"4s\"), until: \"5s\", permanent: true, what: Kill(Leader)"),
+        ),
+        (
+            "permanent campaign",
+            fault("when: At(\"4s\"), permanent: true, what: Campaign(Follower)"),
+        ),
         ("permanent as a word", fault("when: At(\"4s\"), permanent: yes, what: Kill(Leader)")),
-        ("end of a jump", fault("when: At(\"4s\"), lasts: \"1s\", what: ClockJump(who: Leader, by: \"1s\")")),
-        ("end of a reset", fault("when: At(\"4s\"), until: \"5s\", what: Reset(from: Leader, to: Others)")),
+        (
+            "end of a jump",
+            fault("when: At(\"4s\"), lasts: \"1s\", what: ClockJump(who: Leader, by: \"1s\")"),
+        ),
+        (
+            "end of a reset",
+            fault("when: At(\"4s\"), until: \"5s\", what: Reset(from: Leader, to: Others)"),
+        ),
         ("reset of oneself", at("Reset(from: Leader, to: Leader)")),
         ("no such node", at("Kill(Node(6))")),
         ("node 0", at("Kill(Node(0))")),
-        ("node that a seed may not have", "Scenario(\n    nodes: (3, 5), safety: \"12s\", clients: [Kv()],\n    faults: [(when: At(\"4s\"), what: Kill(Node(4)))],\n)".into()),
+        (
+            "node that a seed may not have",
+            "Scenario(\n    nodes: (3, 5), safety: \"12s\", clients: [Kv()],\n    faults: \
+                 [(when: At(\"4s\"), what: Kill(Node(4)))],\n\
+                 )"
+            .into(),
+        ),
         ("not all", at("Kill(Not(All))")),
         ("not any", at("Kill(Not(Any))")),
         ("not not", at("Kill(Not(Not(Leader)))")),
@@ -153,10 +192,19 @@ fn cases() -> Vec<(&'static str, String)> {
         ("flap without time", at("Flap(cut: Isolate(Leader), down: \"0s\", up: \"1s\")")),
         ("link as before", at("Link(from: Leader, to: Others)")),
         ("messages as before", at("Messages(from: Leader, to: Others)")),
-        ("no such kind of message", at("Messages(from: All, to: All, kinds: [\"veto\"], loss_ppm: 5)")),
-        ("a kind of message twice", at("Messages(from: All, to: All, kinds: [\"vote\", \"vote\"], loss_ppm: 5)")),
+        (
+            "no such kind of message",
+            at("Messages(from: All, to: All, kinds: [\"veto\"], loss_ppm: 5)"),
+        ),
+        (
+            "a kind of message twice",
+            at("Messages(from: All, to: All, kinds: [\"vote\", \"vote\"], loss_ppm: 5)"),
+        ),
         ("rate beyond a fifth", at("ClockRate(who: Leader, rate_ppm: 799_999)")),
-        ("bits of a crash", fault("when: At(\"4s\"), lasts: \"1s\", what: BitRot(who: Leader, bits: 1)")),
+        (
+            "bits of a crash",
+            fault("when: At(\"4s\"), lasts: \"1s\", what: BitRot(who: Leader, bits: 1)"),
+        ),
         ("no bits", at("BitRot(who: Leader, bits: 0)")),
         ("rot in no part", at("BitRot(who: Leader, bits: 1, within_ppm: 500_000)")),
         ("no such kind of operation", at("DiskErrors(who: Leader, on: [Fsync])")),
@@ -169,13 +217,32 @@ fn cases() -> Vec<(&'static str, String)> {
         ("counts who is met", fault("when: DiskOp(who: Met, nth: 3), what: Kill(Leader)")),
         ("operation 0", fault("when: DiskOp(nth: 0), what: Kill(Met)")),
         ("operations in time", fault("when: DiskOp(nth: 3), every: \"1s\", what: Kill(Met)")),
-        ("outside the atlas and passing", fault("when: At(\"4s\"), outside_atlas: true, what: LyingFsync(All)")),
+        (
+            "outside the atlas and passing",
+            fault("when: At(\"4s\"), outside_atlas: true, what: LyingFsync(All)"),
+        ),
         (
             "a kill outside the atlas",
-            "Scenario(\n    nodes: 3, safety: \"12s\", clients: [Kv()], expect: Stalls,\n    faults: [(when: At(\"4s\"), outside_atlas: true, what: Kill(All))],\n)".into(),
+            "Scenario(\n    nodes: 3, safety: \"12s\", clients: [Kv()], expect: Stalls,\n    \
+             faults: [(when: At(\"4s\"), outside_atlas: true, what: Kill(All))],\n\
+             )"
+            .into(),
         ),
-        ("cut of one node", "Scenario(\n    nodes: 1, safety: \"12s\", clients: [Kv()],\n    faults: [(when: At(\"4s\"), what: Cut(Isolate(Leader)))],\n)".into()),
-        ("error in the second fault", with("faults: [\n        (when: At(\"1s\"), what: Kill(Leader)),\n        // until comes too early\n        (when: At(\"4s\"), until: \"3s\", what: Kill(Leader)),\n    ],")),
+        (
+            "cut of one node",
+            "Scenario(\n    nodes: 1, safety: \"12s\", clients: [Kv()],\n    faults: [(when: \
+                 At(\"4s\"), what: Cut(Isolate(Leader)))],\n\
+                 )"
+            .into(),
+        ),
+        (
+            "error in the second fault",
+            with(
+                "faults: [\n        (when: At(\"1s\"), what: Kill(Leader)),\n        // until \
+                 comes too early\n        (when: At(\"4s\"), until: \"3s\", what: \
+                 Kill(Leader)),\n    ],",
+            ),
+        ),
     ]
 }
 
@@ -195,19 +262,29 @@ fn files_that_are_no_text_are_refused() {
     let bad = folder.join("scenario-files");
     std::fs::create_dir_all(bad.join("empty")).unwrap();
     std::fs::write(bad.join("latin1.ron"), b"// \xc3\xa4\n// Unwetter \xfcber\n").unwrap();
-    let shown = |path: &std::path::Path| squall_sim::scenario::load(&path.display().to_string()).unwrap_err().to_string();
+    let shown = |path: &std::path::Path| {
+        squall_sim::scenario::load(&path.display().to_string()).unwrap_err().to_string()
+    };
     let place = bad.display();
-    assert_eq!(shown(&bad), format!("{place}/latin1.ron:2:13: found byte 0xfc at byte offset 18, expected text in UTF-8"));
+    assert_eq!(
+        shown(&bad),
+        format!(
+            "{place}/latin1.ron:2:13: found byte 0xfc at byte offset 18, expected text in UTF-8"
+        )
+    );
     assert_eq!(shown(&bad.join("latin1.ron")), shown(&bad));
     assert_eq!(
         shown(&bad.join("empty")),
-        format!("{place}/empty:1:1: found a folder without scenarios, expected at least one .ron file in it")
+        format!(
+            "{place}/empty:1:1: found a folder without scenarios, expected at least one .ron file \
+             in it"
+        )
     );
     assert_eq!(
         shown(&bad.join("none.ron")),
         format!(
-            "{place}/none.ron:1:1: found nothing of this name, expected a bundled scenario (see `squall scenario list`), \
-             a file or a folder"
+            "{place}/none.ron:1:1: found nothing of this name, expected a bundled scenario (see \
+             `squall scenario list`), a file or a folder"
         )
     );
     let directory = squall_sim::scenario::error::read_file(&bad).unwrap_err();
@@ -219,8 +296,8 @@ fn a_misspelt_name_gets_the_nearest_one() {
     let error = squall_sim::scenario::load("leader-crsh").unwrap_err();
     assert_eq!(
         error.to_string(),
-        "leader-crsh:1:1: found nothing of this name, expected a bundled scenario (see `squall scenario list`), \
-         a file or a folder; did you mean \"leader-crash\"?"
+        "leader-crsh:1:1: found nothing of this name, expected a bundled scenario (see `squall \
+         scenario list`), a file or a folder; did you mean \"leader-crash\"?"
     );
 }
 
@@ -234,10 +311,15 @@ proptest! {
         let _ = Plan::from_ron("any.ron", &text);
     }
 
-    /// Inserting, removing or changing a few characters of a valid file gives another valid file, or an error with a place in
-    /// it.
+    /// Inserting, removing or changing a few characters of a valid file gives another valid file,
+    /// or an error with a place in it.
     #[test]
-    fn no_damaged_file_panics(which in any::<prop::sample::Index>(), edits in prop::collection::vec((any::<prop::sample::Index>(), 0..4_u8, "[a-z0-9\"(),:\\[\\]/*-]"), 1..6)) {
+    fn no_damaged_file_panics(
+        which in any::<prop::sample::Index>(),
+        edits in prop::collection::vec(
+            (any::<prop::sample::Index>(), 0..4_u8, "[a-z0-9\"(),:\\[\\]/*-]"), 1..6
+        )
+    ) {
         let files = bundled();
         let mut text: Vec<char> = which.get(&files).text.chars().collect();
         for (at, kind, with) in edits {

@@ -1,4 +1,5 @@
-//! The guide for writers of scenarios must be correct: its examples are valid, and its tables match the schema.
+//! The guide for writers of scenarios must be correct: its examples are valid, and its tables match
+//! the schema.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,8 +8,8 @@ use squall_sim::plan::Plan;
 use squall_sim::scenario::lint::lint;
 use squall_sim::scenario::template::new_template;
 use squall_sim::scenario::{
-    Clock, Cut, Disk, Engine, Event, Expect, Fault, Kv, Limits, Load, Mark, MessageKind, Mix, Network, Property, Scenario,
-    Target, What, When,
+    Clock, Cut, Disk, Engine, Event, Expect, Fault, Kv, Limits, Load, Mark, MessageKind, Mix,
+    Network, Property, Scenario, Target, What, When,
 };
 
 /// The name and the text of each page of the guide.
@@ -31,7 +32,9 @@ fn blocks(language: &str) -> Vec<(String, String)> {
                     text.push_str(line);
                     text.push('\n');
                 }
-                None if line == format!("```{language}") => open = Some((format!("{name}:{}", n + 2), String::new())),
+                None if line == format!("```{language}") => {
+                    open = Some((format!("{name}:{}", n + 2), String::new()))
+                }
                 None => {}
             }
         }
@@ -40,14 +43,17 @@ fn blocks(language: &str) -> Vec<(String, String)> {
     blocks
 }
 
-/// The cells of the first table after each line that starts with `behind`. A header finds all parts of a split table.
+/// The cells of the first table after each line that starts with `behind`. A header finds all parts
+/// of a split table.
 fn table(behind: &str) -> Vec<Vec<String>> {
     let mut cells: Vec<Vec<String>> = Vec::new();
     for (_, page) in PAGES {
         for (start, _) in page.lines().enumerate().filter(|(_, line)| line.starts_with(behind)) {
             let rows = page.lines().skip(start).skip_while(|line| !line.starts_with('|'));
             for row in rows.take_while(|line| line.starts_with('|')).skip(2) {
-                cells.push(row.trim_matches('|').split(" | ").map(|cell| cell.trim().to_owned()).collect());
+                cells.push(
+                    row.trim_matches('|').split(" | ").map(|cell| cell.trim().to_owned()).collect(),
+                );
             }
         }
     }
@@ -67,9 +73,10 @@ fn first_column(behind: &str) -> BTreeSet<String> {
 /// The names that ron lists as expected when it finds an unknown one.
 fn names<T: DeserializeOwned>(text: &str) -> BTreeSet<String> {
     match ron::from_str::<T>(text).err().map(|error| error.code) {
-        Some(ron::Error::NoSuchStructField { expected, .. } | ron::Error::NoSuchEnumVariant { expected, .. }) => {
-            expected.iter().map(|name| (*name).to_owned()).collect()
-        }
+        Some(
+            ron::Error::NoSuchStructField { expected, .. }
+            | ron::Error::NoSuchEnumVariant { expected, .. },
+        ) => expected.iter().map(|name| (*name).to_owned()).collect(),
         other => panic!("{text}: {other:?}"),
     }
 }
@@ -78,9 +85,13 @@ fn whole(block: &str) -> String {
     if block.contains("Scenario(") {
         return block.to_owned();
     }
-    let base = [("nodes:", "nodes: 5"), ("safety:", "safety: \"12s\""), ("clients:", "clients: [Kv()]")];
-    let missing: Vec<_> =
-        base.iter().filter(|(name, _)| !block.lines().any(|line| line.starts_with(name))).map(|(_, text)| *text).collect();
+    let base =
+        [("nodes:", "nodes: 5"), ("safety:", "safety: \"12s\""), ("clients:", "clients: [Kv()]")];
+    let missing: Vec<_> = base
+        .iter()
+        .filter(|(name, _)| !block.lines().any(|line| line.starts_with(name)))
+        .map(|(_, text)| *text)
+        .collect();
     format!("Scenario({},\n{block})", missing.join(", "))
 }
 
@@ -89,7 +100,8 @@ fn every_example_is_a_valid_scenario() {
     let blocks = blocks("ron");
     assert!(blocks.len() >= 12, "{}", blocks.len());
     for (place, block) in blocks {
-        let scenario = Scenario::parse("example", &whole(&block)).unwrap_or_else(|error| panic!("{place}: {error}"));
+        let scenario = Scenario::parse("example", &whole(&block))
+            .unwrap_or_else(|error| panic!("{place}: {error}"));
         for seed in 0..5 {
             assert_eq!(Plan::draw("example", &scenario, seed).validate(), Ok(()), "{place}");
         }
@@ -139,7 +151,12 @@ fn marks_and_properties_are_described_as_in_the_code() {
         assert_eq!(Mark::from_name(&code(&row[0])).unwrap().describe(), row[1]);
     }
     for row in table("| property |") {
-        assert!(Property::ALL.iter().any(|(name, promise)| *name == code(&row[0]) && *promise == row[1]), "{row:?}");
+        assert!(
+            Property::ALL
+                .iter()
+                .any(|(name, promise)| *name == code(&row[0]) && *promise == row[1]),
+            "{row:?}"
+        );
     }
 }
 
@@ -174,20 +191,29 @@ fn every_field_has_an_example() {
     }
     fields.extend(names::<When>("On(zz: 1)"));
     fields.extend(names::<When>("DiskOp(zz: 1)"));
-    for of in [names::<Scenario>, names::<Engine>, names::<Limits>, names::<Kv>, names::<Mix>, names::<Network>] {
+    for of in [
+        names::<Scenario>,
+        names::<Engine>,
+        names::<Limits>,
+        names::<Kv>,
+        names::<Mix>,
+        names::<Network>,
+    ] {
         fields.extend(of("(zz: 1)"));
     }
     for of in [names::<Disk>, names::<Clock>, names::<Fault>] {
         fields.extend(of("(zz: 1)"));
     }
-    let missing: Vec<_> = fields.iter().filter(|field| !examples.contains(&format!("{field}: "))).collect();
+    let missing: Vec<_> =
+        fields.iter().filter(|field| !examples.contains(&format!("{field}: "))).collect();
     assert_eq!(missing, Vec::<&String>::new());
     for name in names::<What>("Zz").union(&names::<Cut>("Zz")) {
         assert!(examples.contains(&format!("{name}(")), "{name}");
     }
 }
 
-/// A list `[a, b]` is refused with a hint at its possible meanings. `OneOf(..)` is accepted in every field with a range.
+/// A list `[a, b]` is refused with a hint at its possible meanings. `OneOf(..)` is accepted in
+/// every field with a range.
 #[test]
 fn every_field_with_a_range_takes_choices_and_no_list() {
     let sections = [
@@ -202,19 +228,34 @@ fn every_field_with_a_range_takes_choices_and_no_list() {
     ];
     let mut fields = 0;
     for (heading, before, behind) in sections {
-        let takes_range = |row: &&Vec<String>| ["range", "spread", "flag"].iter().any(|word| row[1].starts_with(word));
+        let takes_range = |row: &&Vec<String>| {
+            ["range", "spread", "flag"].iter().any(|word| row[1].starts_with(word))
+        };
         for field in table(heading).iter().filter(takes_range).map(|row| code(&row[0])) {
             let said = |written: &str| {
                 let nodes = if field == "nodes" { "" } else { "nodes: 5, " };
-                let text = format!("Scenario({nodes}safety: \"9s\", clients: [Kv()], {before}{field}: {written}{behind})");
-                Scenario::parse("field", &text).err().map(|error| error.to_string()).unwrap_or_default()
+                let text = format!(
+                    "Scenario({nodes}safety: \"9s\", clients: [Kv()], {before}{field}: \
+                     {written}{behind})"
+                );
+                Scenario::parse("field", &text)
+                    .err()
+                    .map(|error| error.to_string())
+                    .unwrap_or_default()
             };
             // A list of the right kind of values is refused with the accepted forms.
             let kinds = ["1, 2", "\"150ms\", \"300ms\"", "false, true"];
-            let takes = |values: &&&str| !["such as", "`true`"].iter().any(|other| said(&format!("({values})")).contains(other));
+            let takes = |values: &&&str| {
+                !["such as", "`true`"]
+                    .iter()
+                    .any(|other| said(&format!("({values})")).contains(other))
+            };
             let values = kinds.iter().find(takes).unwrap_or_else(|| panic!("{heading} {field}"));
             let refusal = said(&format!("[{values}]"));
-            assert!(refusal.contains(&format!("found `[{values}]`")) && refusal.contains("or OneOf("), "{field}: {refusal}");
+            assert!(
+                refusal.contains(&format!("found `[{values}]`")) && refusal.contains("or OneOf("),
+                "{field}: {refusal}"
+            );
             let chosen = said(&format!("OneOf({values})"));
             assert!(!chosen.contains("OneOf"), "{field}: {chosen}");
             fields += 1;
@@ -233,7 +274,8 @@ fn defaults_are_as_documented() {
             if default.as_str() == "required" || default.as_str() == "none" {
                 continue;
             }
-            let written: T = ron::from_str(&format!("({required}{field}: {})", code(default))).unwrap();
+            let written: T =
+                ron::from_str(&format!("({required}{field}: {})", code(default))).unwrap();
             assert_eq!(written, absent, "{heading} {field}");
         }
     }
@@ -247,8 +289,13 @@ fn defaults_are_as_documented() {
     same::<Clock>("## `Clock`", "who: All, ");
     same::<Fault>("## `Fault`", "when: At(\"1s\"), what: Kill(Any), ");
     let counted: When = ron::from_str("On(event: Append)").unwrap();
-    let defaults: BTreeMap<_, _> = table("The fields of `On`").iter().map(|row| (code(&row[0]), code(&row[2]))).collect();
+    let defaults: BTreeMap<_, _> =
+        table("The fields of `On`").iter().map(|row| (code(&row[0]), code(&row[2]))).collect();
     for (field, default) in defaults.iter().filter(|(field, _)| *field != "event") {
-        assert_eq!(ron::from_str::<When>(&format!("On(event: Append, {field}: {default})")).unwrap(), counted, "{field}");
+        assert_eq!(
+            ron::from_str::<When>(&format!("On(event: Append, {field}: {default})")).unwrap(),
+            counted,
+            "{field}"
+        );
     }
 }

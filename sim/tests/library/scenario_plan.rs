@@ -1,7 +1,10 @@
-//! Plans: one seed always draws the same plan, the draws of different parts are independent, texts are exact, and bad edits are
-//! refused.
+//! Plans: one seed always draws the same plan, the draws of different parts are independent, texts
+//! are exact, and bad edits are refused.
 
-#![expect(clippy::disallowed_methods, reason = "insta names snapshots after the test that takes them")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "insta names snapshots after the test that takes them"
+)]
 
 use std::collections::BTreeMap;
 
@@ -53,7 +56,12 @@ fn a_seed_draws_the_same_plan_and_another_seed_another() {
 fn plans_do_not_change_from_build_to_build() {
     let plan = Plan::draw("storm", &storm(), 7);
     let shown: Vec<_> = plan.to_ron().lines().take(42).map(str::to_owned).collect();
-    insta::assert_snapshot!(format!("{}\ncontent hash {:016x}\n{}", shown.join("\n"), plan.content_hash(), plan.summary()));
+    insta::assert_snapshot!(format!(
+        "{}\ncontent hash {:016x}\n{}",
+        shown.join("\n"),
+        plan.content_hash(),
+        plan.summary()
+    ));
 }
 
 #[test]
@@ -65,7 +73,8 @@ fn a_removed_fault_leaves_all_else_as_it_was() {
             let mut fewer = whole.clone();
             fewer.faults.remove(removed);
             let kind = whole.faults[removed].what.kind();
-            let kept: Vec<_> = plan.faults.iter().filter(|fault| fault.what.kind() != kind).cloned().collect();
+            let kept: Vec<_> =
+                plan.faults.iter().filter(|fault| fault.what.kind() != kind).cloned().collect();
             let expected = Plan { faults: kept, ..plan.clone() };
             assert_eq!(Plan::draw("storm", &fewer, seed), expected, "seed {seed} without {kind}");
         }
@@ -76,12 +85,24 @@ fn a_removed_fault_leaves_all_else_as_it_was() {
 fn equal_faults_draw_apart() {
     let plan = Plan::draw("storm", &storm(), 3);
     let starts = |suffix: &str| -> Vec<_> {
-        let of = |id: &str| id.starts_with("kill") && id.split('.').next().is_some_and(|stem| stem.ends_with(suffix));
+        let of = |id: &str| {
+            id.starts_with("kill")
+                && id.split('.').next().is_some_and(|stem| stem.ends_with(suffix))
+        };
         plan.faults.iter().filter(|fault| of(&fault.id)).map(|fault| fault.when.clone()).collect()
     };
     let second = starts("-2");
-    assert!(!second.is_empty() && plan.faults.iter().filter(|fault| fault.id.starts_with("kill")).count() > second.len());
-    assert!(plan.faults.iter().filter(|fault| second.contains(&fault.when)).all(|fault| fault.id.contains("-2.")));
+    assert!(
+        !second.is_empty()
+            && plan.faults.iter().filter(|fault| fault.id.starts_with("kill")).count()
+                > second.len()
+    );
+    assert!(
+        plan.faults
+            .iter()
+            .filter(|fault| second.contains(&fault.when))
+            .all(|fault| fault.id.contains("-2."))
+    );
 }
 
 #[test]
@@ -124,7 +145,11 @@ fn occurrences_lie_within_the_phase_and_are_drawn_anew() {
     let drawn = starts.len();
     starts.sort_unstable();
     starts.dedup();
-    assert!(starts.len() > 50 && starts.len() * 10 > drawn * 9, "{} of {drawn} starts differ", starts.len());
+    assert!(
+        starts.len() > 50 && starts.len() * 10 > drawn * 9,
+        "{} of {drawn} starts differ",
+        starts.len()
+    );
 }
 
 #[test]
@@ -152,15 +177,20 @@ fn each_occurrence_draws_kinds_of_messages_if_there_are_none() {
 
 /// The kinds of messages of a fault, as the plan's text has them.
 fn kinds_of(plan: &Plan, fault: usize) -> String {
-    let What::Messages { kinds, .. } = &plan.faults[fault].what else { panic!("{:?}", plan.faults[fault]) };
+    let What::Messages { kinds, .. } = &plan.faults[fault].what else {
+        panic!("{:?}", plan.faults[fault])
+    };
     format!("{:?}", kinds.iter().map(|kind| kind.name()).collect::<Vec<_>>())
 }
 
 #[test]
 fn counted_triggers_go_on_counting() {
     let plan = Plan::draw("storm", &storm(), 7);
-    let counts: Vec<_> =
-        plan.faults.iter().filter_map(|fault| if let When::On { nth, .. } = fault.when { Some(nth) } else { None }).collect();
+    let counts: Vec<_> = plan
+        .faults
+        .iter()
+        .filter_map(|fault| if let When::On { nth, .. } = fault.when { Some(nth) } else { None })
+        .collect();
     assert_eq!(counts.len(), 3);
     for (first, second) in counts.iter().zip(&counts[1..]) {
         assert!((20..=40).contains(&(second - first)), "{counts:?}");
@@ -181,11 +211,19 @@ fn clients_have_enough_to_do() {
     let plan = Plan::draw("storm", &storm(), 7);
     for client in &plan.clients {
         let thinking: u64 = client.operations.iter().map(|operation| operation.think.0).sum();
-        let beside = if client.pace == Pace::AfterOutcome { 200_000 * client.operations.len() as u64 } else { 0 };
+        let beside = if client.pace == Pace::AfterOutcome {
+            200_000 * client.operations.len() as u64
+        } else {
+            0
+        };
         assert!(thinking + beside >= plan.safety.0, "client {}", client.id);
     }
     let rate = plan.clients.iter().find(|client| client.pace == Pace::AfterDue).unwrap();
-    assert!((90..150).contains(&rate.operations.len()), "20 a second for 6 s: {}", rate.operations.len());
+    assert!(
+        (90..150).contains(&rate.operations.len()),
+        "20 a second for 6 s: {}",
+        rate.operations.len()
+    );
 }
 
 #[test]
@@ -209,11 +247,27 @@ fn a_swarm_goes_to_extremes_and_leaves_kinds_out() {
         assert!(plans.iter().filter(|plan| plan.nodes == nodes).count() > 10);
     }
     assert!(plans.iter().any(|plan| (4..=6).contains(&plan.nodes)));
-    for kind in ["kill", "power_loss", "pause", "isolate", "split", "one_way", "flap", "link", "slow_fsync", "clock_rate"] {
-        let with = plans.iter().filter(|plan| plan.faults.iter().any(|fault| fault.what.kind() == kind)).count();
+    for kind in [
+        "kill",
+        "power_loss",
+        "pause",
+        "isolate",
+        "split",
+        "one_way",
+        "flap",
+        "link",
+        "slow_fsync",
+        "clock_rate",
+    ] {
+        let with = plans
+            .iter()
+            .filter(|plan| plan.faults.iter().any(|fault| fault.what.kind() == kind))
+            .count();
         assert!((5..55).contains(&with), "{kind} in {with} of 60 seeds");
     }
-    let writes = |plan: &Plan, wanted: fn(&Op) -> bool| plan.clients.iter().flat_map(|c| &c.operations).any(|o| wanted(&o.op));
+    let writes = |plan: &Plan, wanted: fn(&Op) -> bool| {
+        plan.clients.iter().flat_map(|c| &c.operations).any(|o| wanted(&o.op))
+    };
     assert!(plans.iter().any(|plan| !writes(plan, |op| matches!(op, Op::Cas { .. }))));
     assert!(plans.iter().all(|plan| writes(plan, |op| !matches!(op, Op::Get))));
 }
@@ -253,7 +307,11 @@ fn an_inconsistent_plan_is_refused_at_its_place() {
         ("a clock for all", "who: Node(3), offset", "who: All, offset"),
         ("a clock too fast", "rate_ppm: 1000000", "rate_ppm: 1200001"),
         ("an end before the start", "ends: At(\"4s\")", "ends: At(\"1s\")"),
-        ("an end of an instant", "ends: WithPhase, what: ClockJump", "ends: After(\"1s\"), what: ClockJump"),
+        (
+            "an end of an instant",
+            "ends: WithPhase, what: ClockJump",
+            "ends: After(\"1s\"), what: ClockJump",
+        ),
         ("key 0", "key: 1,", "key: 0,"),
         ("the same client twice", "(id: 2,", "(id: 1,"),
         ("no timeout", "timeout: \"400ms\"", "timeout: \"0s\""),
@@ -278,7 +336,10 @@ fn a_fault_that_was_drawn_to_do_nothing_reads_back() {
     let scenario = Scenario::parse("idle.ron", &text).unwrap();
     for seed in 0..30 {
         let plan = Plan::draw("idle", &scenario, seed);
-        assert_eq!(Plan::from_ron("plan.ron", &plan.to_ron()).map_err(|error| error.to_string()), Ok(plan));
+        assert_eq!(
+            Plan::from_ron("plan.ron", &plan.to_ron()).map_err(|error| error.to_string()),
+            Ok(plan)
+        );
     }
 }
 
@@ -291,7 +352,10 @@ fn names_are_unique_and_values_fit() {
     let mut plan = whole;
     plan.clients[2].operations[5].op = Op::Put(Value::sized("big", 2_000_000));
     let error = plan.validate().unwrap_err();
-    assert_eq!(error.to_string(), "clients[2].operations[5].op: found 2000000 bytes of values, expected at most 1048448");
+    assert_eq!(
+        error.to_string(),
+        "clients[2].operations[5].op: found 2000000 bytes of values, expected at most 1048448"
+    );
 }
 
 proptest! {
@@ -306,7 +370,8 @@ proptest! {
         // Further operations only repeat these lines.
         plan.clients.iter_mut().for_each(|client| client.operations.truncate(100));
         let text = plan.to_ron();
-        let back = Plan::from_ron("plan.ron", &text).map_err(|error| TestCaseError::fail(error.to_string()))?;
+        let back = Plan::from_ron("plan.ron", &text)
+            .map_err(|error| TestCaseError::fail(error.to_string()))?;
         prop_assert_eq!(&back, &plan);
         prop_assert_eq!(back.to_ron(), text);
     }

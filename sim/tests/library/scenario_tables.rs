@@ -11,13 +11,21 @@ fn names_differ_and_those_of_kinds_of_faults_mean_these() {
     names.sort_unstable();
     names.dedup();
     assert_eq!(names.len(), Capability::ALL.len());
-    assert!(Mark::ALL.iter().all(|mark| !names.contains(&mark.name()) && !What::KINDS.contains(&mark.name())));
-    let scenarios: Vec<Scenario> = bundled().iter().map(|source| source.scenario().expect("a valid scenario")).collect();
+    assert!(
+        Mark::ALL
+            .iter()
+            .all(|mark| !names.contains(&mark.name()) && !What::KINDS.contains(&mark.name()))
+    );
+    let scenarios: Vec<Scenario> =
+        bundled().iter().map(|source| source.scenario().expect("a valid scenario")).collect();
     for what in scenarios.iter().flat_map(|scenario| &scenario.faults).map(|fault| &fault.what) {
         let asked = what.asks_for();
         assert!(!asked.is_empty(), "{what:?}");
         if names.contains(&what.kind()) {
-            assert_eq!(asked.iter().map(|capability| capability.name()).collect::<Vec<_>>(), [what.kind()]);
+            assert_eq!(
+                asked.iter().map(|capability| capability.name()).collect::<Vec<_>>(),
+                [what.kind()]
+            );
         }
     }
 }
@@ -31,7 +39,11 @@ fn marks_of_bundled_scenarios_need_what_their_faults_and_weather_ask_for() {
         asked.insert(Capability::DiskLatency);
         for mark in &scenario.sometimes {
             let needs = mark.needs();
-            assert!(needs.is_empty() || needs.iter().any(|need| asked.contains(need)), "{}: {mark} {asked:?}", source.name);
+            assert!(
+                needs.is_empty() || needs.iter().any(|need| asked.contains(need)),
+                "{}: {mark} {asked:?}",
+                source.name
+            );
         }
     }
 }

@@ -1,4 +1,5 @@
-//! Scenarios as people save and type them: every encoding gives the same scenario, and common mistakes get a hint.
+//! Scenarios as people save and type them: every encoding gives the same scenario, and common
+//! mistakes get a hint.
 //!
 //! Not here: semantic errors (`scenario_errors.rs`), choices (`scenario_choices.rs`).
 
@@ -45,7 +46,10 @@ fn every_way_to_save_a_file_gives_the_same_scenario() {
         ("windows-marked.ron", utf16(&format!("\u{feff}{windows}"), u16::to_le_bytes)),
         ("old-mac.ron", STORM.replace('\n', "\r").into()),
         ("blank-lines.ron", format!("\n \n\t\n{STORM}\n\n").into()),
-        ("block-comment.ron", STORM.replacen("// ", "/* ", 1).replacen(" 雷", "\n 雷 */", 1).into()),
+        (
+            "block-comment.ron",
+            STORM.replacen("// ", "/* ", 1).replacen(" 雷", "\n 雷 */", 1).into(),
+        ),
         ("attribute.ron", format!("#![enable(implicit_some)]\n{STORM}").into()),
     ];
     let folder = folder("saved");
@@ -70,22 +74,36 @@ fn half_a_character_is_refused_with_its_place() {
     fs::write(&file, bytes).expect("a file of our own");
     let error = load(&file.display().to_string()).expect_err("an odd number of bytes");
     assert_eq!((error.line, error.column), (2, 10), "{error}");
-    assert_eq!((&*error.found, &*error.expected), ("half a character at byte offset 36", "text in UTF-8 or UTF-16"));
+    assert_eq!(
+        (&*error.found, &*error.expected),
+        ("half a character at byte offset 36", "text in UTF-8 or UTF-16")
+    );
 }
 
 #[test]
 fn a_short_story_will_do_and_a_missing_one_is_described() {
     let told = |comment: &str| {
         let text = STORM.replacen("// The leader is cut off für a while. 雷", comment, 1);
-        lint("storm.ron", &text).into_iter().map(|finding| (finding.severity, finding.error.expected)).collect::<Vec<_>>()
+        lint("storm.ron", &text)
+            .into_iter()
+            .map(|finding| (finding.severity, finding.error.expected))
+            .collect::<Vec<_>>()
     };
-    for comment in ["// Leader crash", "/// Leader crash.", "/* Leader\n * crash */", "//\n// Leader crash\n//"] {
+    for comment in [
+        "// Leader crash",
+        "/// Leader crash.",
+        "/* Leader\n * crash */",
+        "//\n// Leader crash\n//",
+    ] {
         assert_eq!(told(comment), [], "{comment}");
     }
     for comment in ["", "//", "// ----", "/* */"] {
         let found = told(comment);
         let [(Severity::Error, expected)] = &found[..] else { panic!("{comment}: {found:?}") };
-        assert!(expected.contains("a comment that tells the story") && expected.contains("`// "), "{expected}");
+        assert!(
+            expected.contains("a comment that tells the story") && expected.contains("`// "),
+            "{expected}"
+        );
     }
 }
 
@@ -94,7 +112,11 @@ const HINTS: &[(&str, &str, &str)] = &[
     // Numbers or texts in the place of names.
     ("Isolate(Leader)", "Isolate(3)", "found `3`, expected `Node(3)`"),
     ("Isolate(Leader)", "Isolate(\"3\")", "expected `Node(3)`"),
-    ("Isolate(Leader)", "Isolate(\"Leader\")", "found `\"Leader\"`, expected `Leader`, a name without quotes"),
+    (
+        "Isolate(Leader)",
+        "Isolate(\"Leader\")",
+        "found `\"Leader\"`, expected `Leader`, a name without quotes",
+    ),
     ("Isolate(Leader)", "Isolate([1, 2])", "expected `Node(1)`"),
     ("Isolate(Leader)", "OneWay(from: 1, to: Node(2))", "expected `Node(1)`"),
     ("At(\"2s\")", "\"2s\"", "found `\"2s\"`, expected `At(\"2s\")`"),
@@ -111,7 +133,11 @@ const HINTS: &[(&str, &str, &str)] = &[
     ("\"8s\"", "\u{201c}8s\u{201d}", "expected plain double quotes"),
     ("    nodes", "\u{a0}\u{a0}nodes", "expected a plain space"),
     // Terms of other tools.
-    ("Cut(Isolate(Leader))", "Crash(Leader)", "found `Crash`, expected `Kill(..)` for the process or `PowerLoss(..)`"),
+    (
+        "Cut(Isolate(Leader))",
+        "Crash(Leader)",
+        "found `Crash`, expected `Kill(..)` for the process or `PowerLoss(..)`",
+    ),
     ("Cut(Isolate(Leader))", "Restart(Leader)", "expected `Kill(..)`"),
     ("Cut(Isolate(Leader))", "Partition(Leader)", "found `Partition`, expected `Cut(Isolate(..))`"),
     ("Cut(Isolate(Leader))", "Isolate(Leader)", "expected `Cut(Isolate(..))`"),

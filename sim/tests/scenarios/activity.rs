@@ -1,7 +1,8 @@
 //! A run must pass, and have enough activity to find bugs.
 //!
-//! A run needs at least four concurrent operations, two shared keys, and two hundred completed operations, of which a third are
-//! reads. Clients must be active before, during and after every fault. The test measures the run, not its file.
+//! A run needs at least four concurrent operations, two shared keys, and two hundred completed
+//! operations, of which a third are reads. Clients must be active before, during and after every
+//! fault. The test measures the run, not its file.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -32,7 +33,8 @@ const INSTANT_NS: u64 = 100_000_000;
 
 /// Tests that show that too little activity is noticed.
 pub fn own_tests() -> impl Iterator<Item = Trial> {
-    shortcomings().map(|(name, edit, complaint)| Trial::test(name, move || falls_short(edit, complaint)))
+    shortcomings()
+        .map(|(name, edit, complaint)| Trial::test(name, move || falls_short(edit, complaint)))
 }
 
 /// Runs with too little activity, each with the complaint that it must cause.
@@ -44,10 +46,15 @@ fn shortcomings() -> impl Iterator<Item = (&'static str, fn(&mut Plan), &'static
         }
     };
     let operations: fn(&mut Plan) = |plan| {
-        plan.clients.iter_mut().for_each(|client| client.operations.iter_mut().for_each(|o| o.think.0 *= 40));
+        plan.clients
+            .iter_mut()
+            .for_each(|client| client.operations.iter_mut().for_each(|o| o.think.0 *= 40));
     };
-    let late: fn(&mut Plan) = |plan| plan.clients.iter_mut().for_each(|client| client.operations[0].think.0 = 6_000_000_000);
-    let early: fn(&mut Plan) = |plan| plan.clients.iter_mut().for_each(|client| client.operations.truncate(60));
+    let late: fn(&mut Plan) = |plan| {
+        plan.clients.iter_mut().for_each(|client| client.operations[0].think.0 = 6_000_000_000)
+    };
+    let early: fn(&mut Plan) =
+        |plan| plan.clients.iter_mut().for_each(|client| client.operations.truncate(60));
     [
         ("three clients are too few", clients, "operations in flight"),
         ("keys of one's own are not shared", keys, "shared keys"),
@@ -76,20 +83,27 @@ pub fn check(plan: Plan) -> Result<(), String> {
     let mut activity = Activity { safety_ns: plan.safety.0, ..Activity::default() };
     let plan = Arc::new(plan);
     let continues = matches!(plan.expect, Expect::Pass | Expect::Progresses);
-    let run = start(&plan, &KvSubject, How::default(), &mut activity).map_err(|error| error.to_string())?;
+    let run = start(&plan, &KvSubject, How::default(), &mut activity)
+        .map_err(|error| error.to_string())?;
     let outcome = run.finish(&mut activity);
     activity.close();
     check_counts(&outcome, &activity)?;
     if outcome.faults.values().sum::<u64>() > 0 && activity.faults.is_empty() {
-        return Err(format!("faults took effect that this test does not see: {:?}", outcome.faults));
+        return Err(format!(
+            "faults took effect that this test does not see: {:?}",
+            outcome.faults
+        ));
     }
     activity.faults.iter().try_for_each(|fault| check_around(fault, &activity))?;
     if continues {
         check_end(&activity)?;
     }
-    let did =
-        outcome.violation.as_deref().map_or(if outcome.unavailable { Did::Unavailable } else { Did::Nothing }, Did::Violated);
-    let failure = verdict::against(&plan.expect, did).or_else(|| verdict::excluded(&plan.never, &outcome.marks));
+    let did = outcome
+        .violation
+        .as_deref()
+        .map_or(if outcome.unavailable { Did::Unavailable } else { Did::Nothing }, Did::Violated);
+    let failure = verdict::against(&plan.expect, did)
+        .or_else(|| verdict::excluded(&plan.never, &outcome.marks));
     failure.map_or(Ok(()), |failure| Err(failure.message))
 }
 
@@ -99,7 +113,9 @@ fn check_counts(outcome: &Outcome, activity: &Activity) -> Result<(), String> {
         return Err(format!("found {operations} completed operations, expected {OPERATIONS_MIN}"));
     }
     if max_in_flight < IN_FLIGHT_MIN {
-        return Err(format!("found {max_in_flight} operations in flight at most, expected {IN_FLIGHT_MIN}"));
+        return Err(format!(
+            "found {max_in_flight} operations in flight at most, expected {IN_FLIGHT_MIN}"
+        ));
     }
     let shared = activity.keys.values().filter(|clients| clients.len() >= 2).count();
     if shared < SHARED_KEYS_MIN {
@@ -114,9 +130,16 @@ fn check_counts(outcome: &Outcome, activity: &Activity) -> Result<(), String> {
 fn check_around(fault: &Span, activity: &Activity) -> Result<(), String> {
     let Span { from_ns, to_ns, what } = fault;
     let short = to_ns - from_ns < INSTANT_NS;
-    let during = if short { (from_ns.saturating_sub(INSTANT_NS), to_ns + INSTANT_NS) } else { (*from_ns, *to_ns) };
-    let active = |(from_ns, to_ns): (u64, u64)| activity.busy.iter().any(|busy| busy.from_ns < to_ns && busy.to_ns > from_ns);
-    let complain = |when: &str| Err(format!("nobody was active {when} {what} from {from_ns} to {to_ns} ns"));
+    let during = if short {
+        (from_ns.saturating_sub(INSTANT_NS), to_ns + INSTANT_NS)
+    } else {
+        (*from_ns, *to_ns)
+    };
+    let active = |(from_ns, to_ns): (u64, u64)| {
+        activity.busy.iter().any(|busy| busy.from_ns < to_ns && busy.to_ns > from_ns)
+    };
+    let complain =
+        |when: &str| Err(format!("nobody was active {when} {what} from {from_ns} to {to_ns} ns"));
     if !active((from_ns.saturating_sub(AROUND_NS), *from_ns)) {
         return complain("before");
     }
@@ -129,7 +152,8 @@ fn check_around(fault: &Span, activity: &Activity) -> Result<(), String> {
     Ok(())
 }
 
-/// Clients that wait for an answer count as active. But after the last fault, some client must also get an answer.
+/// Clients that wait for an answer count as active. But after the last fault, some client must also
+/// get an answer.
 fn check_end(activity: &Activity) -> Result<(), String> {
     let end_ns = activity.faults.iter().map(|fault| fault.to_ns).max().unwrap_or(0);
     match activity.busy.iter().any(|busy| busy.to_ns > end_ns && busy.to_ns < u64::MAX) {
@@ -160,8 +184,9 @@ struct Activity {
 impl Activity {
     fn asks(&mut self, at_ns: u64, client: u32, request: &Request) {
         self.asking.entry(client).or_insert(at_ns);
-        let (Request::Query { query: bytes } | Request::LeaseQuery { query: bytes } | Request::Command { command: bytes, .. }) =
-            request
+        let (Request::Query { query: bytes }
+        | Request::LeaseQuery { query: bytes }
+        | Request::Command { command: bytes, .. }) = request
         else {
             return;
         };
@@ -217,7 +242,11 @@ impl<S: StateMachine> Observer<Node<S>> for Activity {
     fn event(&mut self, at_ns: u64, _number: u64, event: WorldEvent<'_, Node<S>>) {
         match event {
             // An operator's order has no duration.
-            WorldEvent::Requested { to, request: Request::Change(_) | Request::HandOver { .. }, .. } => {
+            WorldEvent::Requested {
+                to,
+                request: Request::Change(_) | Request::HandOver { .. },
+                ..
+            } => {
                 self.begins(at_ns, "order", to.0, 0);
                 self.ends(at_ns, "order", to.0, 0);
             }
@@ -225,16 +254,24 @@ impl<S: StateMachine> Observer<Node<S>> for Activity {
             // A client whose request was refused asks again.
             WorldEvent::ReplyDelivered { reply: Reply::Refused(_) | Reply::Unknown, .. } => {}
             WorldEvent::ReplyDelivered { client, .. } => self.is_answered(at_ns, client.0),
-            WorldEvent::Killed { node, .. } | WorldEvent::PowerLost { node, .. } => self.begins(at_ns, "down", node.0, 0),
+            WorldEvent::Killed { node, .. } | WorldEvent::PowerLost { node, .. } => {
+                self.begins(at_ns, "down", node.0, 0)
+            }
             WorldEvent::Booted { node, .. } => self.ends(at_ns, "down", node.0, 0),
             WorldEvent::Paused { node } => self.begins(at_ns, "pause", node.0, 0),
             WorldEvent::Resumed { node, .. } => self.ends(at_ns, "pause", node.0, 0),
             WorldEvent::CutChanged { from, to, cuts: 0 } => self.ends(at_ns, "cut", from.0, to.0),
             WorldEvent::CutChanged { from, to, .. } => self.begins(at_ns, "cut", from.0, to.0),
-            WorldEvent::LinkWeatherSet { from, to, .. } => self.changes(at_ns, "link", from.0, to.0),
+            WorldEvent::LinkWeatherSet { from, to, .. } => {
+                self.changes(at_ns, "link", from.0, to.0)
+            }
             WorldEvent::DiskWeatherSet { node, .. } => self.changes(at_ns, "fsync", node.0, 0),
-            WorldEvent::DiskFaulted { node, id, .. } => self.begins(at_ns, "disk", node.0, u64::from(id)),
-            WorldEvent::DiskRelieved { node, id } => self.ends(at_ns, "disk", node.0, u64::from(id)),
+            WorldEvent::DiskFaulted { node, id, .. } => {
+                self.begins(at_ns, "disk", node.0, u64::from(id))
+            }
+            WorldEvent::DiskRelieved { node, id } => {
+                self.ends(at_ns, "disk", node.0, u64::from(id))
+            }
             WorldEvent::ClockRateSet { node, .. } => self.changes(at_ns, "clock rate", node.0, 0),
             WorldEvent::ConnectionReset { one, other, .. } => {
                 self.begins(at_ns, "reset", one.0, other.0);

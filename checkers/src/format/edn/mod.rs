@@ -13,16 +13,19 @@
 //! | `:time` | if given, nanoseconds: it must not run backwards within a process, nor by more than a second among processes |
 //! | `:index` | if given and not -1, it must rise; if it begins again at 0, another run begins, on an empty system |
 //!
-//! Other keys are ignored. The order of the maps is the order of events. Recorders take the time before they wait for
-//! their turn to write, so the times of two processes may be swapped by some milliseconds in a correct history.
-//! [`Order::OfTimes`](super::Order) orders events by their times instead.
+//! Other keys are ignored. The order of the maps is the order of events. Recorders take the time
+//! before they wait for their turn to write, so the times of two processes may be swapped by some
+//! milliseconds in a correct history. [`Order::OfTimes`](super::Order) orders events by their times
+//! instead.
 //!
-//! An operation that ends in `:info`, or never, has an unknown outcome and may take effect at any later time. An `:info`
-//! of a process without an open operation is an annotation. A compare-and-set that `:fail`ed had no effect, for whatever
-//! reason. It counts as an observation of another value only if [`FailedCas`](super::FailedCas) says so. Transactions
-//! (`:f :txn`) are refused.
+//! An operation that ends in `:info`, or never, has an unknown outcome and may take effect at any
+//! later time. An `:info` of a process without an open operation is an annotation. A
+//! compare-and-set that `:fail`ed had no effect, for whatever reason. It counts as an observation
+//! of another value only if [`FailedCas`](super::FailedCas) says so. Transactions (`:f :txn`) are
+//! refused.
 //!
-//! Not here: the syntax of EDN (`syntax`), the meaning of the maps (`maps`), and matching returns to invocations (`events`).
+//! Not here: the syntax of EDN (`syntax`), the meaning of the maps (`maps`), and matching returns
+//! to invocations (`events`).
 
 pub(super) mod syntax;
 
@@ -33,7 +36,12 @@ use super::{Format, ReadOptions};
 use syntax::Forms;
 
 /// Reads a whole file. `expected` is the approximate number of operations.
-pub(super) fn read(operations: &mut dyn Operations, text: &str, options: &ReadOptions, expected: usize) -> Result<(), Misplaced> {
+pub(super) fn read(
+    operations: &mut dyn Operations,
+    text: &str,
+    options: &ReadOptions,
+    expected: usize,
+) -> Result<(), Misplaced> {
     let all = || Forms::of_history(text).into_iter().flatten().flatten().map(|(_, map)| map);
     let mut maps = Maps::new(operations, Format::Edn, options, expected, all);
     let mut forms = Forms::of_history(text)?;

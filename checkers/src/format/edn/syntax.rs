@@ -1,8 +1,8 @@
 //! The syntax of EDN: forms, each with the place where it begins.
 //!
-//! Written here because histories use only a small part of EDN, and because errors should name their place. Every form is
-//! read. Fractions, characters and symbols become [`Value::Other`]. Nesting is
-//! limited, so that no file can exhaust the stack.
+//! Written here because histories use only a small part of EDN, and because errors should name
+//! their place. Every form is read. Fractions, characters and symbols become [`Value::Other`].
+//! Nesting is limited, so that no file can exhaust the stack.
 
 use std::cell::Cell;
 
@@ -40,8 +40,11 @@ impl<'a> Forms<'a> {
             match (self.reader.peek(), self.within) {
                 (None, None) => return Ok(None),
                 (None, Some((close, began))) => {
-                    let found = format!("the end of the file inside of what began at line {}", began.line);
-                    return Err(Wrong::new(found, format!("`{close}`: is the file cut off?")).at(place));
+                    let found =
+                        format!("the end of the file inside of what began at line {}", began.line);
+                    return Err(
+                        Wrong::new(found, format!("`{close}`: is the file cut off?")).at(place)
+                    );
                 }
                 (Some(found), Some((close, _))) if found == close => self.end()?,
                 _ => return self.reader.form().map(|form| Some((place, form))),
@@ -56,7 +59,8 @@ impl<'a> Forms<'a> {
         self.within = self.reader.open();
         match self.reader.peek() {
             Some(more) if self.within.is_none() => {
-                Err(Wrong::new(format!("`{more}` after the end of the history"), "nothing more").at(self.reader.place()))
+                Err(Wrong::new(format!("`{more}` after the end of the history"), "nothing more")
+                    .at(self.reader.place()))
             }
             _ => {
                 self.histories += usize::from(self.within.is_some());
@@ -122,7 +126,8 @@ impl<'a> SyntaxReader<'a> {
         Some(next)
     }
 
-    /// Steps into the vector or list that begins here, if any. Returns its closing bracket and the place where it began.
+    /// Steps into the vector or list that begins here, if any. Returns its closing bracket and the
+    /// place where it began.
     fn open(&mut self) -> Option<(char, Place)> {
         let place = self.place();
         let close = match self.peek()? {
@@ -156,7 +161,8 @@ impl<'a> SyntaxReader<'a> {
         }
     }
 
-    /// Like [`Self::skip`], but also skips comments of other languages. Returns the number of lines that were comments.
+    /// Like [`Self::skip`], but also skips comments of other languages. Returns the number of lines
+    /// that were comments.
     fn skip_between_maps(&mut self) -> Result<usize, Misplaced> {
         let mut comments = 0;
         loop {
@@ -202,7 +208,8 @@ impl<'a> SyntaxReader<'a> {
     /// Reads the form that begins here.
     fn form(&mut self) -> Result<Value, Misplaced> {
         if self.depth > DEPTH_MAX {
-            return Err(Wrong::new("forms nested too deep", format!("at most {DEPTH_MAX} levels")).at(self.place()));
+            return Err(Wrong::new("forms nested too deep", format!("at most {DEPTH_MAX} levels"))
+                .at(self.place()));
         }
         self.depth += 1;
         let form = self.form_inside();
@@ -213,7 +220,9 @@ impl<'a> SyntaxReader<'a> {
     fn form_inside(&mut self) -> Result<Value, Misplaced> {
         let place = self.place();
         match self.peek() {
-            None => Err(Wrong::new("the end of the text", "a form: is the file cut off?").at(place)),
+            None => {
+                Err(Wrong::new("the end of the text", "a form: is the file cut off?").at(place))
+            }
             Some('[') => self.until(']', "a vector").map(Value::List),
             Some('(') => self.until(')', "a list").map(Value::List),
             Some('{') => self.map(),
@@ -248,7 +257,9 @@ impl<'a> SyntaxReader<'a> {
             match self.peek() {
                 None => {
                     let found = format!("the end of the file inside of {what}");
-                    return Err(Wrong::new(found, format!("`{close}`: is the file cut off?")).at(began));
+                    return Err(
+                        Wrong::new(found, format!("`{close}`: is the file cut off?")).at(began)
+                    );
                 }
                 Some(c) if c == close => {
                     self.bump();
@@ -263,13 +274,19 @@ impl<'a> SyntaxReader<'a> {
         let place = self.place();
         let forms = self.until('}', "a map")?;
         if forms.len() % 2 != 0 {
-            return Err(Wrong::new("a map with a key without a value", "keys and values in turn").at(place));
+            return Err(
+                Wrong::new("a map with a key without a value", "keys and values in turn").at(place)
+            );
         }
         let mut forms = forms.into_iter();
         let mut pairs: Vec<(Value, Value)> = Vec::new();
         while let (Some(key), Some(value)) = (forms.next(), forms.next()) {
             if pairs.iter().any(|(known, _)| *known == key) {
-                return Err(Wrong::new(format!("{} twice in a map", key.describe()), "each key once").at(place));
+                return Err(Wrong::new(
+                    format!("{} twice in a map", key.describe()),
+                    "each key once",
+                )
+                .at(place));
             }
             pairs.push((key, value));
         }
@@ -316,7 +333,13 @@ impl<'a> SyntaxReader<'a> {
                 Some('"') => return Ok(Value::Other(self.text[start..self.at].to_owned())),
                 Some('\\') => drop(self.bump()),
                 Some(_) => {}
-                None => return Err(Wrong::new("the end of the file inside of a pattern", "`\"`: is the file cut off?").at(began)),
+                None => {
+                    return Err(Wrong::new(
+                        "the end of the file inside of a pattern",
+                        "`\"`: is the file cut off?",
+                    )
+                    .at(began));
+                }
             }
         }
     }
@@ -327,7 +350,13 @@ impl<'a> SyntaxReader<'a> {
         let mut text = String::new();
         loop {
             match self.bump() {
-                None => return Err(Wrong::new("the end of the file inside of a string", "`\"`: is the file cut off?").at(began)),
+                None => {
+                    return Err(Wrong::new(
+                        "the end of the file inside of a string",
+                        "`\"`: is the file cut off?",
+                    )
+                    .at(began));
+                }
                 Some('"') => return Ok(Value::Text(Bytes::from(text))),
                 Some('\\') => text.push(self.escaped()?),
                 Some(c) => text.push(c),
@@ -337,7 +366,10 @@ impl<'a> SyntaxReader<'a> {
 
     fn escaped(&mut self) -> Result<char, Misplaced> {
         let place = self.place();
-        let wrong = |found: String| Wrong::new(found, "\\n, \\t, \\r, \\b, \\f, \\\\, \\\" or \\u and four hex digits").at(place);
+        let wrong = |found: String| {
+            Wrong::new(found, "\\n, \\t, \\r, \\b, \\f, \\\\, \\\" or \\u and four hex digits")
+                .at(place)
+        };
         match self.bump() {
             Some('n') => Ok('\n'),
             Some('t') => Ok('\t'),
@@ -350,7 +382,9 @@ impl<'a> SyntaxReader<'a> {
                 let code = u32::from_str_radix(&digits, 16).ok().filter(|_| digits.len() == 4);
                 code.and_then(char::from_u32).ok_or_else(|| wrong(format!("\\u{digits}")))
             }
-            other => Err(wrong(other.map_or_else(|| "the end of the text".to_owned(), |c| format!("\\{c}")))),
+            other => Err(wrong(
+                other.map_or_else(|| "the end of the text".to_owned(), |c| format!("\\{c}")),
+            )),
         }
     }
 
@@ -373,7 +407,9 @@ impl<'a> SyntaxReader<'a> {
     /// Reads the characters up to the end of the token.
     fn token(&mut self) -> &'a str {
         let rest = &self.text[self.at..];
-        let ends = |c: char| c.is_whitespace() || matches!(c, ',' | ';' | '"' | '(' | ')' | '[' | ']' | '{' | '}');
+        let ends = |c: char| {
+            c.is_whitespace() || matches!(c, ',' | ';' | '"' | '(' | ')' | '[' | ']' | '{' | '}')
+        };
         let token = &rest[..rest.find(ends).unwrap_or(rest.len())];
         self.at += token.len();
         token

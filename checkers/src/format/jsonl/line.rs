@@ -23,7 +23,8 @@ pub(super) struct Line<'a> {
     pub b: Value,
     #[serde(deserialize_with = "value")]
     pub t0: Value,
-    /// Required even if it is null, so that an operation without a return differs from a forgotten field.
+    /// Required even if it is null, so that an operation without a return differs from a forgotten
+    /// field.
     #[serde(deserialize_with = "value")]
     pub t1: Value,
     #[serde(default, deserialize_with = "given")]
@@ -39,12 +40,15 @@ fn value<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Value, D::Error> 
     Value::from_json(<&RawValue>::deserialize(deserializer)?).map_err(D::Error::custom)
 }
 
-/// Lists the times of all operations. It searches for the names of the fields, which is much faster than parsing each line.
+/// Lists the times of all operations. It searches for the names of the fields, which is much faster
+/// than parsing each line.
 pub(super) fn times(text: &str) -> impl Iterator<Item = Value> {
-    ["\"t0\"", "\"t1\""].into_iter().flat_map(move |name| text.split(name).skip(1)).filter_map(|rest| {
-        let mut time = serde_json::Deserializer::from_str(rest.trim_start().strip_prefix(':')?);
-        value(&mut time).ok()
-    })
+    ["\"t0\"", "\"t1\""].into_iter().flat_map(move |name| text.split(name).skip(1)).filter_map(
+        |rest| {
+            let mut time = serde_json::Deserializer::from_str(rest.trim_start().strip_prefix(':')?);
+            value(&mut time).ok()
+        },
+    )
 }
 
 /// Reads a field that is present, null or not.
@@ -59,8 +63,13 @@ pub(super) fn reword(number: usize, error: &serde_json::Error) -> Misplaced {
     // serde_json ends its messages with a place within the object. It is dropped here.
     let said = said.rsplit_once(" at line ").map_or(&*said, |(said, _)| said);
     let wrong = match error.classify() {
-        Category::Eof => Wrong::new("the end of the line inside of an object", "a whole object: is the file cut off?"),
-        Category::Syntax | Category::Io => Wrong::new(format!("no JSON ({said})"), "an operation as a JSON object"),
+        Category::Eof => Wrong::new(
+            "the end of the line inside of an object",
+            "a whole object: is the file cut off?",
+        ),
+        Category::Syntax | Category::Io => {
+            Wrong::new(format!("no JSON ({said})"), "an operation as a JSON object")
+        }
         Category::Data => data(said),
     };
     wrong.at(Place { line: number + error.line().saturating_sub(1), column: error.column().max(1) })
@@ -68,15 +77,21 @@ pub(super) fn reword(number: usize, error: &serde_json::Error) -> Misplaced {
 
 fn data(said: &str) -> Wrong {
     let of = |prefix: &str| said.strip_prefix(prefix);
-    if let Some((found, expected)) =
-        of("invalid type: ").or(of("invalid value: ")).and_then(|rest| rest.split_once(", expected "))
+    if let Some((found, expected)) = of("invalid type: ")
+        .or(of("invalid value: "))
+        .and_then(|rest| rest.split_once(", expected "))
     {
-        return Wrong::new(found, if expected == "u64" { "a whole number, not negative" } else { expected });
+        return Wrong::new(
+            found,
+            if expected == "u64" { "a whole number, not negative" } else { expected },
+        );
     }
     if let Some(field) = of("missing field ") {
         return Wrong::new(format!("no field {field}"), "i, c, f, t0 and t1 in each operation");
     }
-    if let Some((field, names)) = of("unknown field ").and_then(|rest| rest.split_once(", expected ")) {
+    if let Some((field, names)) =
+        of("unknown field ").and_then(|rest| rest.split_once(", expected "))
+    {
         return Wrong::new(format!("unknown field {field}"), names);
     }
     match of("duplicate field ") {

@@ -9,7 +9,8 @@ use serde_json::Value as Json;
 pub(super) struct Meta {
     /// The number of operations.
     pub ops: Option<u64>,
-    /// The spelling of "nothing there": only `null` if this is given, otherwise also an empty string.
+    /// The spelling of "nothing there": only `null` if this is given, otherwise also an empty
+    /// string.
     absent: Option<Absent>,
     /// The name of the model.
     pub model: Option<String>,
@@ -32,8 +33,10 @@ impl Meta {
         match Self::deserialize(meta) {
             Ok(meta) => Ok(Some(meta)),
             Err(error) => {
-                let expected = "`meta` with a number as `ops`, a name as `model`, and \"null\" as `absent`, each if at all";
-                Err(Wrong::new(format!("a meta line that is none ({error})"), expected).at(Place::line(number)))
+                let expected = "`meta` with a number as `ops`, a name as `model`, and \"null\" as \
+                                `absent`, each if at all";
+                Err(Wrong::new(format!("a meta line that is none ({error})"), expected)
+                    .at(Place::line(number)))
             }
         }
     }

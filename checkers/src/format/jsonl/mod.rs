@@ -1,7 +1,7 @@
 //! JSON: one operation a line, in any order, or Jepsen's events.
 //!
-//! The first line may be `{"meta":{..}}`. Another such line begins another run, on an empty system. All other lines are
-//! operations, one object each:
+//! The first line may be `{"meta":{..}}`. Another such line begins another run, on an empty system.
+//! All other lines are operations, one object each:
 //!
 //! | field | |
 //! | --- | --- |
@@ -16,15 +16,17 @@
 //! | `fail` | `true` if the operation had no effect |
 //! | `w` | the witness: the operation's place in the order in which the system applied operations; optional |
 //!
-//! Times are ranks, nanoseconds or anything else that has an order; equal times are concurrent. Keys and values may be
-//! of any kind but null. Bytes that are not UTF-8 are `{"hex":"00ff"}`. Lines that begin with `#`, `//` or `;` are comments.
+//! Times are ranks, nanoseconds or anything else that has an order; equal times are concurrent.
+//! Keys and values may be of any kind but null. Bytes that are not UTF-8 are `{"hex":"00ff"}`.
+//! Lines that begin with `#`, `//` or `;` are comments.
 //!
-//! `meta` may have these fields. `ops` is the number of operations; it reveals a file that is cut off between lines.
-//! `model` is the name of the model. `absent` concerns files of `kv`: an empty string means that there is nothing, unless
-//! this field is `"null"`. All other fields are for people.
+//! `meta` may have these fields. `ops` is the number of operations; it reveals a file that is cut
+//! off between lines. `model` is the name of the model. `absent` concerns files of `kv`: an empty
+//! string means that there is nothing, unless this field is `"null"`. All other fields are for
+//! people.
 //!
-//! The objects may also stand in an array, or span several lines each. Objects with a `process` and a `type` are events,
-//! with the fields that [`super::edn`] has as keywords:
+//! The objects may also stand in an array, or span several lines each. Objects with a `process` and
+//! a `type` are events, with the fields that [`super::edn`] has as keywords:
 //!
 //! ```json
 //! {"process":0,"type":"invoke","f":"write","value":1}
@@ -42,7 +44,9 @@
 //! "#;
 //! let recorded = format::read(&Queue, "queue.jsonl", file.as_bytes(), None)?;
 //! let written = jsonl::write(&Queue, "queue", &recorded.history, &recorded.witness);
-//! assert_eq!(format::read(&Queue, "again.jsonl", written.as_bytes(), None)?.history, recorded.history);
+//! assert_eq!(
+//!     format::read(&Queue, "again.jsonl", written.as_bytes(), None)?.history, recorded.history
+//! );
 //! # Ok::<(), squall_checkers::format::FormatError>(())
 //! ```
 

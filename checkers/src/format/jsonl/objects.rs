@@ -1,4 +1,5 @@
-//! Splits a file into its objects: one a line, in an array, or each over several lines, as formatters write them.
+//! Splits a file into its objects: one a line, in an array, or each over several lines, as
+//! formatters write them.
 
 use super::super::error::{Misplaced, Place, Wrong};
 use super::super::text::is_comment;
@@ -7,13 +8,24 @@ use std::borrow::Cow;
 /// An object's text and the line where it begins.
 pub(super) type Object<'a> = (usize, &'a str);
 
-/// Empties the lines that are comments, and returns their numbers. No string of JSON spans lines, so none is harmed.
+/// Empties the lines that are comments, and returns their numbers. No string of JSON spans lines,
+/// so none is harmed.
 pub(super) fn without_comments(text: &str) -> (Cow<'_, str>, Vec<usize>) {
-    let comments: Vec<usize> = (1..).zip(text.lines()).filter(|(_, line)| is_comment(line)).map(|(number, _)| number).collect();
+    let comments: Vec<usize> = (1..)
+        .zip(text.lines())
+        .filter(|(_, line)| is_comment(line))
+        .map(|(number, _)| number)
+        .collect();
     if comments.is_empty() {
         return (Cow::Borrowed(text), comments);
     }
-    (text.split_inclusive('\n').map(|line| if is_comment(line) { "\n" } else { line }).collect::<String>().into(), comments)
+    (
+        text.split_inclusive('\n')
+            .map(|line| if is_comment(line) { "\n" } else { line })
+            .collect::<String>()
+            .into(),
+        comments,
+    )
 }
 
 /// All objects of a text.
@@ -24,8 +36,15 @@ pub(super) fn objects(text: &str) -> Box<dyn Iterator<Item = Result<Object<'_>, 
         return Box::new(Spread { text, at: 0, line: 1, array: None, is_over: false });
     }
     // In an array without brackets, a comma follows each object.
-    let object = |(number, line): (usize, _)| (number, str::trim_end(line).strip_suffix(',').unwrap_or(line));
-    Box::new((1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty()).map(move |line| Ok(object(line))))
+    let object = |(number, line): (usize, _)| {
+        (number, str::trim_end(line).strip_suffix(',').unwrap_or(line))
+    };
+    Box::new(
+        (1..)
+            .zip(text.lines())
+            .filter(|(_, line)| !line.trim().is_empty())
+            .map(move |line| Ok(object(line))),
+    )
 }
 
 /// Objects that may span lines.
@@ -54,14 +73,20 @@ impl<'a> Spread<'a> {
     }
 
     fn step(&mut self) -> Result<Option<Object<'a>>, Misplaced> {
-        let wrong = |found: &str, expected: &str, line| Err(Wrong::new(found, expected).at(Place::line(line)));
+        let wrong = |found: &str, expected: &str, line| {
+            Err(Wrong::new(found, expected).at(Place::line(line)))
+        };
         loop {
             self.skip();
             let line = self.line;
             match (self.text[self.at..].chars().next(), self.array) {
                 (Some('{'), _) => {
                     let Some(length) = length(&self.text[self.at..]) else {
-                        return wrong("the end of the file inside of an object", "`}`: is the file cut off?", line);
+                        return wrong(
+                            "the end of the file inside of an object",
+                            "`}`: is the file cut off?",
+                            line,
+                        );
                     };
                     return Ok(Some((line, self.pass(length))));
                 }
@@ -69,7 +94,9 @@ impl<'a> Spread<'a> {
                 (Some(']'), Some(_)) => self.array = None,
                 (None, None) => return Ok(None),
                 (None, Some(began)) => {
-                    let found = format!("the end of the file inside of the array that began at line {began}");
+                    let found = format!(
+                        "the end of the file inside of the array that began at line {began}"
+                    );
                     return wrong(&found, "`]`: is the file cut off?", line);
                 }
                 (Some(other), _) => return wrong(&format!("`{other}`"), "an object", line),

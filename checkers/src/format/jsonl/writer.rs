@@ -6,15 +6,20 @@ use crate::history::{History, Operation, Outcome};
 use crate::sort;
 use std::fmt::Write as _;
 
-/// Writes a history, sorted by invocation. `witness` has the place of each operation in the order in which the system
-/// applied them, if known. It may be empty.
+/// Writes a history, sorted by invocation. `witness` has the place of each operation in the order
+/// in which the system applied them, if known. It may be empty.
 ///
 /// `name` is the name of the model, for readers of the file.
 ///
 /// # Panics
 ///
 /// If `witness` is not empty and its length differs from the number of operations.
-pub fn write<M: Spelling>(model: &M, name: &str, history: &History<M::Input, M::Output>, witness: &[Option<u64>]) -> String {
+pub fn write<M: Spelling>(
+    model: &M,
+    name: &str,
+    history: &History<M::Input, M::Output>,
+    witness: &[Option<u64>],
+) -> String {
     let operations = history.operations();
     let bare: Vec<_> = operations.iter().map(Operation::bare).collect();
     lines(name, M::EMPTY_IS_ABSENT, &bare, &|at| spell(model, &operations[at]), witness)
@@ -28,16 +33,25 @@ fn lines(
     spell: &dyn Fn(usize) -> Spelled,
     witness: &[Option<u64>],
 ) -> String {
-    assert!(witness.is_empty() || witness.len() == operations.len(), "one place for each operation, known or not");
-    let unknown = operations.iter().filter(|operation| operation.outcome == Outcome::Unknown).count();
+    assert!(
+        witness.is_empty() || witness.len() == operations.len(),
+        "one place for each operation, known or not"
+    );
+    let unknown =
+        operations.iter().filter(|operation| operation.outcome == Outcome::Unknown).count();
     let absent = if empty_is_absent { ",\"absent\":\"null\"" } else { "" };
     let mut out = String::new();
     line(
         &mut out,
-        format_args!("{{\"meta\":{{\"model\":{},\"ops\":{},\"unknown\":{unknown}{absent}}}}}", quoted(name), operations.len()),
+        format_args!(
+            "{{\"meta\":{{\"model\":{},\"ops\":{},\"unknown\":{unknown}{absent}}}}}",
+            quoted(name),
+            operations.len()
+        ),
     );
     let mut sorted: Vec<usize> = (0..operations.len()).collect();
-    let rank = |at: usize| (operations[at].invoked_at, operations[at].returned_at, operations[at].id);
+    let rank =
+        |at: usize| (operations[at].invoked_at, operations[at].returned_at, operations[at].id);
     sort::by(&mut sorted, |one, other| rank(*one).cmp(&rank(*other)));
     for at in sorted {
         operation(&mut out, empty_is_absent, spell(at), witness.get(at).copied().flatten());
@@ -91,10 +105,13 @@ pub(in super::super) fn json(value: &Value) -> String {
                 format!("{{\"hex\":\"{digits}\"}}")
             }
         },
-        Value::List(values) => format!("[{}]", values.iter().map(json).collect::<Vec<_>>().join(",")),
+        Value::List(values) => {
+            format!("[{}]", values.iter().map(json).collect::<Vec<_>>().join(","))
+        }
         Value::Keyword(text) | Value::Other(text) => quoted(text),
         Value::Map(pairs) => {
-            let pairs: Vec<_> = pairs.iter().map(|(key, value)| format!("{}:{}", json(key), json(value))).collect();
+            let pairs: Vec<_> =
+                pairs.iter().map(|(key, value)| format!("{}:{}", json(key), json(value))).collect();
             format!("{{{}}}", pairs.join(","))
         }
     }

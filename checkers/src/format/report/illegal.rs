@@ -1,6 +1,7 @@
 //! The explanation of an illegal history as JSON.
 //!
-//! Not here: the meaning of the fields (`crate::linearizability::Explanation`), and the text for people.
+//! Not here: the meaning of the fields (`crate::linearizability::Explanation`), and the text for
+//! people.
 
 use super::{Json, Places, as_object, sources};
 use crate::format::{OtherStart, UntypedRun};
@@ -103,19 +104,33 @@ pub struct OperationJson {
 
 impl IllegalJson {
     /// Describes an explanation. `text` is the same for people.
-    pub fn new(run: &dyn UntypedRun, illegal: Illegal<usize>, why: &Explanation<usize>, text: String) -> Self {
+    pub fn new(
+        run: &dyn UntypedRun,
+        illegal: Illegal<usize>,
+        why: &Explanation<usize>,
+        text: String,
+    ) -> Self {
         let places = Places::new(run);
         let operations = operations(run, &places, why);
-        let states = why.states.iter().map(|reached| StateJson { state: reached.state.clone(), after: reached.after.clone() });
+        let states = why.states.iter().map(|reached| StateJson {
+            state: reached.state.clone(),
+            after: reached.after.clone(),
+        });
         Self {
             key: run.keys()[illegal.key].clone(),
             operation: illegal.operation,
-            line: operations.iter().find(|one| one.id == illegal.operation).and_then(|one| one.line),
+            line: operations
+                .iter()
+                .find(|one| one.id == illegal.operation)
+                .and_then(|one| one.line),
             died_at: why.died_at,
             lines: lines(run, &places, &illegal, why),
             prefix: illegal.prefix,
             order: why.order.clone(),
-            core: CoreJson { operations: why.core.operations.clone(), is_minimal: why.core.is_minimal },
+            core: CoreJson {
+                operations: why.core.operations.clone(),
+                is_minimal: why.core.is_minimal,
+            },
             answers: why.answers.iter().map(AnswerJson::new).collect(),
             states: states.collect(),
             pending: why.pending.clone(),
@@ -132,21 +147,35 @@ impl IllegalJson {
 
     /// Returns whether a limit was hit, so that a better explanation may exist.
     pub fn hit_limit(&self) -> bool {
-        !self.core.is_minimal || self.order.is_none() || self.answers.iter().any(|answer| !answer.is_complete)
+        !self.core.is_minimal
+            || self.order.is_none()
+            || self.answers.iter().any(|answer| !answer.is_complete)
     }
 }
 
 /// The lines of all operations that an explanation names.
-fn lines(run: &dyn UntypedRun, places: &Places, illegal: &Illegal<usize>, why: &Explanation<usize>) -> Vec<(u64, usize)> {
+fn lines(
+    run: &dyn UntypedRun,
+    places: &Places,
+    illegal: &Illegal<usize>,
+    why: &Explanation<usize>,
+) -> Vec<(u64, usize)> {
     let (sources, order) = (sources(why), why.order.as_deref().unwrap_or_default());
     let mut lists = vec![order, &illegal.prefix, &why.core.operations, &why.pending, &sources];
     lists.extend(why.states.iter().map(|reached| &reached.after[..]));
-    places.distinct(&lists).into_iter().map(|place| (run.operation(place).id, run.lines()[place])).collect()
+    places
+        .distinct(&lists)
+        .into_iter()
+        .map(|place| (run.operation(place).id, run.lines()[place]))
+        .collect()
 }
 
 impl AnswerJson {
     fn new(answer: &Answer) -> Self {
-        let source = |source: &Source| SourceJson { operation: source.operation, relation: relation(source.relation) };
+        let source = |source: &Source| SourceJson {
+            operation: source.operation,
+            relation: relation(source.relation),
+        };
         Self {
             operation: answer.operation,
             fits_initially: answer.fits_initially,
@@ -167,16 +196,24 @@ const fn relation(relation: Relation) -> &'static str {
 }
 
 /// The operations of the core and their sources, by invocation.
-fn operations(run: &dyn UntypedRun, places: &Places, why: &Explanation<usize>) -> Vec<OperationJson> {
+fn operations(
+    run: &dyn UntypedRun,
+    places: &Places,
+    why: &Explanation<usize>,
+) -> Vec<OperationJson> {
     let mut places = places.distinct(&[&why.core.operations, &sources(why)]);
     sort::by_number(&mut places, |place| run.operation(*place).invoked_at);
-    let described = places.into_iter().map(|place| (place, run.operation(place))).map(|(place, operation)| OperationJson {
-        id: operation.id,
-        client: operation.client,
-        call: run.call(place),
-        invoked_at: operation.invoked_at,
-        returned_at: (operation.outcome != Outcome::Unknown).then_some(operation.returned_at),
-        line: Some(run.lines()[place]),
-    });
+    let described =
+        places.into_iter().map(|place| (place, run.operation(place))).map(|(place, operation)| {
+            OperationJson {
+                id: operation.id,
+                client: operation.client,
+                call: run.call(place),
+                invoked_at: operation.invoked_at,
+                returned_at: (operation.outcome != Outcome::Unknown)
+                    .then_some(operation.returned_at),
+                line: Some(run.lines()[place]),
+            }
+        });
     described.collect()
 }

@@ -1,6 +1,8 @@
-//! The parts of a report on a judged run that grow with the history, as JSON. They serve `squall check` and its page.
+//! The parts of a report on a judged run that grow with the history, as JSON. They serve
+//! `squall check` and its page.
 //!
-//! They are here because this crate is optimised, and the program is not. Nothing is generic, for the same reason.
+//! They are here because this crate is optimised, and the program is not. Nothing is generic, for
+//! the same reason.
 //! Not here: the texts for people, and the page's markup.
 
 mod illegal;
@@ -30,7 +32,8 @@ struct Places(Vec<(u64, u32)>);
 
 impl Places {
     fn new(run: &dyn UntypedRun) -> Self {
-        let mut places: Vec<_> = (0..run.lines().len()).map(|place| run.operation(place).id).zip(0..).collect();
+        let mut places: Vec<_> =
+            (0..run.lines().len()).map(|place| run.operation(place).id).zip(0..).collect();
         sort::numbered(&mut places);
         Self(places)
     }
@@ -64,6 +67,9 @@ fn sources(why: &Explanation<usize>) -> Vec<u64> {
 }
 
 /// Writes pairs as an object.
-fn as_object<S: Serializer>(pairs: &[(impl Serialize, impl Serialize)], serializer: S) -> Result<S::Ok, S::Error> {
+fn as_object<S: Serializer>(
+    pairs: &[(impl Serialize, impl Serialize)],
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
     serializer.collect_map(pairs.iter().map(|(key, value)| (key, value)))
 }

@@ -18,11 +18,15 @@ struct OrderJson<'a> {
 }
 
 /// Writes the orders of all keys.
-pub fn orders(run: &dyn UntypedRun, orders: &BTreeMap<usize, Vec<u64>>) -> serde_json::Result<Json> {
+pub fn orders(
+    run: &dyn UntypedRun,
+    orders: &BTreeMap<usize, Vec<u64>>,
+) -> serde_json::Result<Json> {
     let (places, keys, lines) = (Places::new(run), run.keys(), run.lines());
     let mut all = Vec::with_capacity(orders.len());
     for (key, operations) in orders {
-        let lines = operations.iter().map(|id| places.get(*id).map_or(0, |place| lines[place])).collect();
+        let lines =
+            operations.iter().map(|id| places.get(*id).map_or(0, |place| lines[place])).collect();
         all.push(OrderJson { key: &keys[*key], operations, lines });
     }
     serde_json::value::to_raw_value(&all)

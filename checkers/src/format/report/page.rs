@@ -1,4 +1,5 @@
-//! The data of a history's page: operations, faults, and the order that was found or why there is none.
+//! The data of a history's page: operations, faults, and the order that was found or why there is
+//! none.
 
 use super::{Json, Places, as_object, sources};
 use crate::format::{Annotation, UntypedRun};
@@ -50,7 +51,8 @@ struct HistoryJson<'a> {
     illegal: Option<IllegalParts<'a>>,
 }
 
-/// Id, client, key, invocation, return, outcome (0 answered, 1 failed, 2 unknown), true for a read, line, call.
+/// Id, client, key, invocation, return, outcome (0 answered, 1 failed, 2 unknown), true for a read,
+/// line, call.
 type Row = (String, String, usize, u64, u64, u8, bool, usize, String);
 
 /// Action, actor, details, start, end (`None` if it continued), line.
@@ -78,7 +80,11 @@ impl<'a> HistoryJson<'a> {
         let run = judged.run;
         let count = run.lines().len();
         let begins = run.annotations().iter().map(|annotation| annotation.began_at);
-        let base = (0..count).map(|place| run.operation(place).invoked_at).chain(begins).min().unwrap_or_default();
+        let base = (0..count)
+            .map(|place| run.operation(place).invoked_at)
+            .chain(begins)
+            .min()
+            .unwrap_or_default();
         let places = Places::new(run);
         let illegal = judged.why.and_then(|(why, explanation)| {
             Some(IllegalParts {
@@ -91,10 +97,15 @@ impl<'a> HistoryJson<'a> {
                 explanation,
             })
         });
-        let mut orders: Vec<_> = judged.orders.iter().map(|(key, order)| (*key, places.of(order))).collect();
-        if let Some((why, order)) = judged.why.and_then(|(why, _)| Some((why, why.order.as_ref()?))) {
+        let mut orders: Vec<_> =
+            judged.orders.iter().map(|(key, order)| (*key, places.of(order))).collect();
+        if let Some((why, order)) = judged.why.and_then(|(why, _)| Some((why, why.order.as_ref()?)))
+        {
             orders.retain(|(key, _)| *key != why.key);
-            orders.insert(orders.partition_point(|(key, _)| *key < why.key), (why.key, places.of(order)));
+            orders.insert(
+                orders.partition_point(|(key, _)| *key < why.key),
+                (why.key, places.of(order)),
+            );
         }
         Self {
             file: printable(judged.file),
@@ -136,9 +147,11 @@ fn row(run: &dyn UntypedRun, place: usize, base: u64) -> Row {
     )
 }
 
-/// A band on the page. A fault that lasts ends when it was undone, and any other action when it was done.
+/// A band on the page. A fault that lasts ends when it was undone, and any other action when it was
+/// done.
 fn fault(annotation: &Annotation, base: u64) -> FaultBand {
-    let Annotation { by, what, details, began_at, ended_at, undone_at, lasts, line, .. } = annotation;
+    let Annotation { by, what, details, began_at, ended_at, undone_at, lasts, line, .. } =
+        annotation;
     let ends_at = if *lasts { *undone_at } else { Some(ended_at.unwrap_or(*began_at)) };
     let [what, by, details] = [what, by, details].map(|text| cut(text, CALL_MAX));
     (what, by, details, began_at - base, ends_at.map(|at| at.max(*began_at) - base), *line)

@@ -5,8 +5,10 @@ use crate::model::append_list::{Action, AppendList, Input, Output};
 use bytes::Bytes;
 
 impl Spelling for AppendList {
-    const OPERATIONS: &'static [Named] =
-        &[Named::new("append", &["app"], Shape::Write), Named::new("read", &["get", "r"], Shape::ReadAll)];
+    const OPERATIONS: &'static [Named] = &[
+        Named::new("append", &["app"], Shape::Write),
+        Named::new("read", &["get", "r"], Shape::ReadAll),
+    ];
     const STATE: &'static str = "a list of the elements, the oldest first";
 
     fn input(&self, asked: &Asked) -> Result<Input, Wrong> {
@@ -37,7 +39,9 @@ impl Spelling for AppendList {
     fn spell_output(&self, output: &Output) -> Option<Value> {
         match output {
             Output::Done => None,
-            Output::Elements(elements) => Some(Value::List(elements.iter().cloned().map(Value::Text).collect())),
+            Output::Elements(elements) => {
+                Some(Value::List(elements.iter().cloned().map(Value::Text).collect()))
+            }
         }
     }
 

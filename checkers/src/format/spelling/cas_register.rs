@@ -1,6 +1,8 @@
 //! A compare-and-set register's operations in files.
 
-use super::{Asked, Named, Shape, Spelling, Value, Wrong, answered, done, optional, spelled, yes_or_no};
+use super::{
+    Asked, Named, Shape, Spelling, Value, Wrong, answered, done, optional, spelled, yes_or_no,
+};
 use crate::model::cas_register::{Action, CasRegister, Input, Output};
 use bytes::Bytes;
 
@@ -33,9 +35,10 @@ impl Spelling for CasRegister {
         let asked = match &input.action {
             Action::Read => Asked::new("read"),
             Action::Write { value } => Asked::new("write").with(Value::Text(value.clone())),
-            Action::Cas { expected, value } => {
-                Asked { b: Value::Text(value.clone()), ..Asked::new("cas").with(spelled(expected.as_ref())) }
-            }
+            Action::Cas { expected, value } => Asked {
+                b: Value::Text(value.clone()),
+                ..Asked::new("cas").with(spelled(expected.as_ref()))
+            },
         };
         asked.on(&input.key)
     }

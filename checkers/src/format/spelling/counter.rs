@@ -4,12 +4,16 @@ use super::{Asked, Named, Shape, Spelling, Value, Wrong, answered, number};
 use crate::model::counter::{Action, Counter, Input, Output};
 
 impl Spelling for Counter {
-    const OPERATIONS: &'static [Named] = &[Named::new("add", &[], Shape::Write), Named::new("read", &["get", "r"], Shape::Read)];
+    const OPERATIONS: &'static [Named] =
+        &[Named::new("add", &[], Shape::Write), Named::new("read", &["get", "r"], Shape::Read)];
     const STATE: &'static str = "the sum, a whole number";
 
     fn input(&self, asked: &Asked) -> Result<Input, Wrong> {
         let action = match asked.f {
-            "add" => asked.argument().and_then(|_| number(&asked.a)).map(|amount| Action::Add { amount })?,
+            "add" => asked
+                .argument()
+                .and_then(|_| number(&asked.a))
+                .map(|amount| Action::Add { amount })?,
             _ => asked.no_argument().map(|()| Action::Read)?,
         };
         Ok(Input { key: asked.key(), action })

@@ -1,4 +1,5 @@
-//! Models with another initial state than usual. Their operations are spelled as usual; the initial state is parsed here.
+//! Models with another initial state than usual. Their operations are spelled as usual; the initial
+//! state is parsed here.
 
 use super::{Asked, Named, Spelling, Value, Wrong};
 use crate::model::Model;
@@ -43,7 +44,9 @@ pub(in super::super) fn with_initial<M: Spelling + Model<Key = Bytes>>(
     let usual = model.init();
     let mut model = WithInitial::new(model, usual);
     if let Some(text) = text {
-        each_state(text, M::STATE, &mut |key, state| model.state(state).map(|state| model.set(key, state)))?;
+        each_state(text, M::STATE, &mut |key, state| {
+            model.state(state).map(|state| model.set(key, state))
+        })?;
     }
     Ok(model)
 }
@@ -55,7 +58,9 @@ type SetState<'a> = dyn FnMut(Option<Bytes>, &Value) -> Result<(), Wrong> + 'a;
 fn each_state(text: &Bytes, expected: &str, set: &mut SetState<'_>) -> Result<(), Wrong> {
     let spelled = std::str::from_utf8(text).ok().and_then(|text| Value::parse_json(text).ok());
     let read = match spelled.unwrap_or_else(|| Value::Text(text.clone())) {
-        Value::Map(pairs) => pairs.iter().try_for_each(|(key, state)| key.bytes().map_or(Ok(()), |key| set(Some(key), state))),
+        Value::Map(pairs) => pairs
+            .iter()
+            .try_for_each(|(key, state)| key.bytes().map_or(Ok(()), |key| set(Some(key), state))),
         state => set(None, &state),
     };
     let example = "or an object that says it for some keys, such as {\"k\":..}";

@@ -8,9 +8,9 @@ use std::collections::BTreeSet;
 pub(super) fn token(value: &Value) -> Result<Option<u64>, Wrong> {
     match value {
         Value::Null => Ok(None),
-        Value::Int(number) => u64::try_from(*number)
-            .map(Some)
-            .map_err(|_| Wrong::value(value, "a token, which is a whole number of 64 bits and not negative")),
+        Value::Int(number) => u64::try_from(*number).map(Some).map_err(|_| {
+            Wrong::value(value, "a token, which is a whole number of 64 bits and not negative")
+        }),
         value => Err(Wrong::value(value, "a token, which is a whole number")),
     }
 }
@@ -20,9 +20,12 @@ fn spelled(token: Option<u64>) -> Value {
 }
 
 impl Spelling for Lock {
-    const OPERATIONS: &'static [Named] =
-        &[Named::new("acquire", &["lock"], Shape::Read), Named::new("release", &["unlock"], Shape::Write)];
-    const STATE: &'static str = "the token of the holder, true (held, with an unknown one) or null (free)";
+    const OPERATIONS: &'static [Named] = &[
+        Named::new("acquire", &["lock"], Shape::Read),
+        Named::new("release", &["unlock"], Shape::Write),
+    ];
+    const STATE: &'static str =
+        "the token of the holder, true (held, with an unknown one) or null (free)";
 
     fn input(&self, asked: &Asked) -> Result<Input, Wrong> {
         let action = match asked.f {
@@ -67,7 +70,9 @@ impl Spelling for Lock {
     fn state(&self, state: &Value) -> Result<State, Wrong> {
         match state {
             Value::Null | Value::Bool(false) => Ok(self.init()),
-            Value::Bool(true) => Ok(State { holder: Holder::Somebody { refused: BTreeSet::new() }, next: 0 }),
+            Value::Bool(true) => {
+                Ok(State { holder: Holder::Somebody { refused: BTreeSet::new() }, next: 0 })
+            }
             state => {
                 let token = token(state)?.ok_or_else(|| Wrong::value(state, Self::STATE))?;
                 Ok(State { holder: Holder::Token(token), next: u128::from(token) + 1 })

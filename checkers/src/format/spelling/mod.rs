@@ -13,8 +13,8 @@
 //! | `lock` | `acquire` -> token (null or true: none, false: busy), `release` a (the token, null: any) -> false if not held |
 //! | `owned-lock`, `reentrant-lock` | `acquire` a (owner, null: the client) -> as `lock`, `release` a -> false if not held |
 //!
-//! Answers in parentheses may be left out. Common names in other tools are accepted as well: `read`/`get`, `write`/`put`,
-//! `app`/`append`, `del`/`delete`, `push`/`enqueue`, `pop`/`dequeue`.
+//! Answers in parentheses may be left out. Common names in other tools are accepted as well:
+//! `read`/`get`, `write`/`put`, `app`/`append`, `del`/`delete`, `push`/`enqueue`, `pop`/`dequeue`.
 //! Not here: the syntax of a line (`jsonl`, `edn`, `jepsen_log`).
 
 mod append_list;
@@ -79,8 +79,9 @@ pub struct Asked {
     pub b: Value,
 }
 
-/// The memory that an empty key points into. `Bytes::new()` points at no mapped memory. Comparing two of those costs a
-/// processor with masked loads some 100 ns, because it must roll back each load.
+/// The memory that an empty key points into. `Bytes::new()` points at no mapped memory. Comparing
+/// two of those costs a processor with masked loads some 100 ns, because it must roll back each
+/// load.
 static SOMEWHERE: [u8; 1] = [0];
 
 impl Asked {
@@ -159,7 +160,8 @@ pub trait Spelling: Model {
     /// A description for people of the states that [`Self::state`] accepts.
     const STATE: &'static str = "none, since all its objects begin alike";
 
-    /// Converts an operation from a file. [`Asked::f`] is the first name of one of [`Self::OPERATIONS`].
+    /// Converts an operation from a file. [`Asked::f`] is the first name of one of
+    /// [`Self::OPERATIONS`].
     ///
     /// # Errors
     ///
@@ -188,7 +190,8 @@ pub trait Spelling: Model {
     /// Converts an answer for a file; [`Spelling::output`] reads it back.
     fn spell_output(&self, output: &Self::Output) -> Option<Value>;
 
-    /// Converts the initial state of an object, for [`WithInitial`](crate::model::initial::WithInitial).
+    /// Converts the initial state of an object, for
+    /// [`WithInitial`](crate::model::initial::WithInitial).
     ///
     /// # Errors
     ///
@@ -209,28 +212,43 @@ pub(super) fn spell<M: Spelling>(model: &M, operation: &Operation<M::Input, M::O
         Outcome::Unknown => Outcome::Unknown,
     };
     let Operation { id, client, invoked_at, returned_at, .. } = *operation;
-    Operation { id, client, input: model.spell_input(&operation.input), outcome, invoked_at, returned_at }
+    Operation {
+        id,
+        client,
+        input: model.spell_input(&operation.input),
+        outcome,
+        invoked_at,
+        returned_at,
+    }
 }
 
 /// The advice for files with transactions.
-pub(super) const TRANSACTIONS: &str = "transactions are not judged here, but by Elle (its checkers list-append and rw-register)";
+pub(super) const TRANSACTIONS: &str =
+    "transactions are not judged here, but by Elle (its checkers list-append and rw-register)";
 
 /// Finds the operation that has this name.
 pub(super) fn named(operations: &[Named], name: &str) -> Result<Named, Wrong> {
-    let is_it = |named: &&Named| [named.name].iter().chain(named.aliases).any(|known| known.eq_ignore_ascii_case(name));
+    let is_it = |named: &&Named| {
+        [named.name].iter().chain(named.aliases).any(|known| known.eq_ignore_ascii_case(name))
+    };
     operations.iter().find(is_it).copied().ok_or_else(|| {
         let names: Vec<_> = operations.iter().map(|named| named.name).collect();
         let names = format!("an operation of the model: {}", names.join(", "));
         match name {
             "txn" => Wrong::new("a transaction (`txn`)", format!("{names}; {TRANSACTIONS}")),
-            _ => Wrong::new(format!("operation `{}`", name.chars().take(40).collect::<String>()), names),
+            _ => Wrong::new(
+                format!("operation `{}`", name.chars().take(40).collect::<String>()),
+                names,
+            ),
         }
     })
 }
 
 /// Reads a value that must not be null.
 fn present(value: &Value) -> Result<Bytes, Wrong> {
-    value.identity().ok_or_else(|| Wrong::value(value, "a value other than null, which says that there is none"))
+    value.identity().ok_or_else(|| {
+        Wrong::value(value, "a value other than null, which says that there is none")
+    })
 }
 
 /// A value that may be null.
@@ -268,7 +286,10 @@ fn answered(answer: Option<&Value>) -> Result<&Value, Wrong> {
 fn yes_or_no(answer: Option<&Value>) -> Result<bool, Wrong> {
     match answer {
         Some(Value::Bool(flag)) => Ok(*flag),
-        other => Err(Wrong::new(other.map_or_else(|| "no answer".to_owned(), Value::describe), "true or false")),
+        other => Err(Wrong::new(
+            other.map_or_else(|| "no answer".to_owned(), Value::describe),
+            "true or false",
+        )),
     }
 }
 

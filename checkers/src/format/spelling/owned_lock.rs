@@ -1,7 +1,7 @@
 //! The operations in files of a lock that records its owner.
 //!
-//! The owner is the client, unless the operation names another one. Tests of Hazelcast's locks return a map that has the
-//! token as `:fence`.
+//! The owner is the client, unless the operation names another one. Tests of Hazelcast's locks
+//! return a map that has the token as `:fence`.
 
 use super::lock::token;
 use super::{Asked, Named, Shape, Spelling, Value, Wrong, present};
@@ -9,8 +9,10 @@ use crate::model::owned_lock::{Action, Holder, Input, Output, OwnedLock, State};
 use bytes::Bytes;
 
 impl Spelling for OwnedLock {
-    const OPERATIONS: &'static [Named] =
-        &[Named::new("acquire", &["lock"], Shape::Read), Named::new("release", &["unlock"], Shape::Read)];
+    const OPERATIONS: &'static [Named] = &[
+        Named::new("acquire", &["lock"], Shape::Read),
+        Named::new("release", &["unlock"], Shape::Read),
+    ];
     const STATE: &'static str = "who holds the lock, or null";
 
     fn input(&self, asked: &Asked) -> Result<Input, Wrong> {
@@ -20,7 +22,9 @@ impl Spelling for OwnedLock {
 
     fn input_of(&self, client: u64, asked: &Asked) -> Result<Input, Wrong> {
         match asked.a {
-            Value::Null => self.input(&asked.clone().with(Value::Text(Bytes::from(client.to_string())))),
+            Value::Null => {
+                self.input(&asked.clone().with(Value::Text(Bytes::from(client.to_string()))))
+            }
             _ => self.input(asked),
         }
     }
@@ -30,10 +34,14 @@ impl Spelling for OwnedLock {
         match (input.action, answer) {
             (Action::Acquire, Value::Bool(false)) => Ok(Output::Busy),
             (Action::Acquire, Value::Null | Value::Bool(true)) => Ok(Output::Acquired(None)),
-            (Action::Acquire, Value::Map(_)) => token(answer.get("fence").unwrap_or(&Value::Null)).map(Output::Acquired),
+            (Action::Acquire, Value::Map(_)) => {
+                token(answer.get("fence").unwrap_or(&Value::Null)).map(Output::Acquired)
+            }
             (Action::Acquire, answer) => token(answer).map(Output::Acquired),
             (Action::Release, Value::Bool(false)) => Ok(Output::NotHeld),
-            (Action::Release, Value::Null | Value::Bool(true) | Value::Map(_)) => Ok(Output::Released),
+            (Action::Release, Value::Null | Value::Bool(true) | Value::Map(_)) => {
+                Ok(Output::Released)
+            }
             (Action::Release, answer) => Err(Wrong::value(answer, "true or false")),
         }
     }
@@ -48,7 +56,9 @@ impl Spelling for OwnedLock {
 
     fn spell_output(&self, output: &Output) -> Option<Value> {
         match output {
-            Output::Acquired(token) => Some(token.map_or(Value::Null, |token| Value::Int(token.into()))),
+            Output::Acquired(token) => {
+                Some(token.map_or(Value::Null, |token| Value::Int(token.into())))
+            }
             Output::Busy | Output::NotHeld => Some(Value::Bool(false)),
             Output::Released => None,
         }

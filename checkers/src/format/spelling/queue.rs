@@ -6,8 +6,10 @@ use bytes::Bytes;
 use std::collections::VecDeque;
 
 impl Spelling for Queue {
-    const OPERATIONS: &'static [Named] =
-        &[Named::new("enqueue", &["push"], Shape::Write), Named::new("dequeue", &["pop"], Shape::Read)];
+    const OPERATIONS: &'static [Named] = &[
+        Named::new("enqueue", &["push"], Shape::Write),
+        Named::new("dequeue", &["pop"], Shape::Read),
+    ];
     const STATE: &'static str = "a list of the values, the oldest first";
 
     fn input(&self, asked: &Asked) -> Result<Input, Wrong> {

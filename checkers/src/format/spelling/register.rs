@@ -5,8 +5,10 @@ use crate::model::register::{Action, Input, Output, Register};
 use bytes::Bytes;
 
 impl Spelling for Register {
-    const OPERATIONS: &'static [Named] =
-        &[Named::new("read", &["get", "r"], Shape::Read), Named::new("write", &["put", "w"], Shape::Write)];
+    const OPERATIONS: &'static [Named] = &[
+        Named::new("read", &["get", "r"], Shape::Read),
+        Named::new("write", &["put", "w"], Shape::Write),
+    ];
     const STATE: &'static str = "a value, or null";
 
     fn input(&self, asked: &Asked) -> Result<Input, Wrong> {

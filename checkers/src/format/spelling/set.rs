@@ -36,8 +36,12 @@ impl Spelling for Set {
 
     fn output(&self, input: &Input, answer: Option<&Value>) -> Result<Output, Wrong> {
         match (&input.action, answer) {
-            (Action::Add { .. } | Action::Remove { .. }, None | Some(Value::Null)) => Ok(Output::Done),
-            (Action::Add { .. } | Action::Remove { .. }, answer) => yes_or_no(answer).map(Output::Changed),
+            (Action::Add { .. } | Action::Remove { .. }, None | Some(Value::Null)) => {
+                Ok(Output::Done)
+            }
+            (Action::Add { .. } | Action::Remove { .. }, answer) => {
+                yes_or_no(answer).map(Output::Changed)
+            }
             (Action::Contains { .. }, answer) => yes_or_no(answer).map(Output::Contains),
             (Action::Read, Some(Value::Null)) => Ok(Output::Elements(BTreeSet::new())),
             (Action::Read, answer) => elements(answered(answer)?).map(Output::Elements),
@@ -48,7 +52,9 @@ impl Spelling for Set {
         let asked = match &input.action {
             Action::Add { element } => Asked::new("add").with(Value::Text(element.clone())),
             Action::Remove { element } => Asked::new("remove").with(Value::Text(element.clone())),
-            Action::Contains { element } => Asked::new("contains").with(Value::Text(element.clone())),
+            Action::Contains { element } => {
+                Asked::new("contains").with(Value::Text(element.clone()))
+            }
             Action::Read => Asked::new("read"),
         };
         asked.on(&input.key)
@@ -58,7 +64,9 @@ impl Spelling for Set {
         match output {
             Output::Done => None,
             Output::Changed(answer) | Output::Contains(answer) => Some(Value::Bool(*answer)),
-            Output::Elements(elements) => Some(Value::List(elements.iter().cloned().map(Value::Text).collect())),
+            Output::Elements(elements) => {
+                Some(Value::List(elements.iter().cloned().map(Value::Text).collect()))
+            }
         }
     }
 

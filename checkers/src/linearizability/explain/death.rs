@@ -1,4 +1,5 @@
-//! The point at which the history died: the possible states of the object, and the operations that led to them.
+//! The point at which the history died: the possible states of the object, and the operations that
+//! led to them.
 //!
 //! Not here: the operations that are to blame (`core`).
 
@@ -16,7 +17,8 @@ const WORDS: usize = super::super::PENDING_MAX / 64;
 const STATES_MAX: usize = 16;
 const TAIL_MAX: usize = 4;
 
-/// The part of the allowed configurations that may be spent here. It is small, because one state is also found without it.
+/// The part of the allowed configurations that may be spent here. It is small, because one state is
+/// also found without it.
 const SHARE: u64 = 16;
 
 /// The result of the walk to the point of death.
@@ -37,12 +39,14 @@ pub(super) fn situation(prefix: &Prefix<'_>, limits: Limits<'_>) -> Situation {
     let object = prefix.whole();
     let partition = object.partition();
     let culprit = position(prefix.culprit);
-    let before = partition.events.iter().take_while(|event| **event != Event::Return(culprit)).count();
+    let before =
+        partition.events.iter().take_while(|event| **event != Event::Return(culprit)).count();
     let before = &partition.events[..before];
     let numbers = object.numbers();
     let start = Cut { at: 0, now: 1, machine: object.machine().again(false) };
     let mut machine = start.machine.again(false);
-    let mut frontier = Frontier::<WORDS>::new(&mut *machine, partition.ops.len(), Some(Steps::new()));
+    let mut frontier =
+        Frontier::<WORDS>::new(&mut *machine, partition.ops.len(), Some(Steps::new()));
     let mut meter = Meter::new(Limits { configurations: limits.configurations / SHARE, ..limits });
     if partition.pending_max() > super::super::PENDING_MAX {
         return Situation::default();
@@ -51,7 +55,11 @@ pub(super) fn situation(prefix: &Prefix<'_>, limits: Limits<'_>) -> Situation {
         match *event {
             Event::Invoke(index) => {
                 let pending = pending(&*machine, partition, &numbers, index);
-                frontier.invoke(&mut *machine, pending, partition.ops[index as usize].returned == NEVER);
+                frontier.invoke(
+                    &mut *machine,
+                    pending,
+                    partition.ops[index as usize].returned == NEVER,
+                );
             }
             Event::Return(index) => {
                 if frontier.give_back(&mut *machine, index, &mut meter) != Ok(true) {

@@ -1,7 +1,8 @@
 //! Finds a minimal sufficient set among candidates that suffice together.
 //!
-//! The last candidate of the shortest sufficient list is needed. The search continues with the candidates before it. Each needed
-//! candidate takes about as many questions as the list can be halved, so it is found among a hundred thousand, whatever its position.
+//! The last candidate of the shortest sufficient list is needed. The search continues with the
+//! candidates before it. Each needed candidate takes about as many questions as the list can be
+//! halved, so it is found among a hundred thousand, whatever its position.
 //!
 //! Not here: the meaning of sufficient (`core`, `sources`).
 
@@ -27,7 +28,8 @@ impl<'a, F> Search<'a, F> {
 }
 
 impl<F: Fn(&[usize], Limits<'_>, &mut u64) -> Option<bool>> Search<'_, F> {
-    /// Adds to `core` the candidates without which it does not suffice. With all of them it must suffice.
+    /// Adds to `core` the candidates without which it does not suffice. With all of them it must
+    /// suffice.
     pub(super) fn minimize(&mut self, core: &mut Vec<usize>, mut candidates: Vec<usize>) {
         while !self.asks(core, &[]) {
             if self.limits.configurations <= self.spent {
@@ -60,7 +62,8 @@ impl<F: Fn(&[usize], Limits<'_>, &mut u64) -> Option<bool>> Search<'_, F> {
     /// Returns whether these suffice, as far as it is known.
     fn asks(&mut self, core: &[usize], more: &[usize]) -> bool {
         let left = self.limits.configurations.saturating_sub(self.spent);
-        let limits = Limits { configurations: left.min(self.limits.configurations / SHARE), ..self.limits };
+        let limits =
+            Limits { configurations: left.min(self.limits.configurations / SHARE), ..self.limits };
         let answer = (self.suffices)(&[core, more].concat(), limits, &mut self.spent);
         self.hit_limit |= answer.is_none();
         answer.unwrap_or(false)
@@ -97,7 +100,11 @@ mod tests {
     fn beyond_the_limit_it_says_so_and_still_holds_what_is_needed() {
         for budget in [0, 16, 20] {
             let (core, is_minimal) = minimize(&[3, 70_000], 100_000, budget);
-            assert!(!is_minimal && core.contains(&3) && core.contains(&70_000), "{budget}: {} operations", core.len());
+            assert!(
+                !is_minimal && core.contains(&3) && core.contains(&70_000),
+                "{budget}: {} operations",
+                core.len()
+            );
         }
     }
 }

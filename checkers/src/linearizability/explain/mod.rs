@@ -1,8 +1,9 @@
 //! Explains why a history is not linearizable: as data, and as a text that fits a screen.
 //!
-//! An explanation has four parts, all for the key that is illegal: the operation without a place, with the states that
-//! the object may have had at that time; an order of all operations that returned before; a minimal set of operations
-//! that cannot be ordered (the core); and the possible sources of each answer in the core.
+//! An explanation has four parts, all for the key that is illegal: the operation without a place,
+//! with the states that the object may have had at that time; an order of all operations that
+//! returned before; a minimal set of operations that cannot be ordered (the core); and the possible
+//! sources of each answer in the core.
 //!
 //! Not here: the decision (`algorithm`).
 //! Read next: `core`, which finds the minimal set.
@@ -58,12 +59,15 @@ const ANSWERS_MAX: usize = 32;
 /// let explanation = explain(&register, &history, &illegal, Limits::default());
 ///
 /// // The two reads cannot be ordered, whichever other operations are taken into account.
-/// assert_eq!((&explanation.core.operations[..], explanation.core.is_minimal), (&[2, 3][..], true));
+/// assert_eq!(
+///     (&explanation.core.operations[..], explanation.core.is_minimal), (&[2, 3][..], true)
+/// );
 /// // Without the return of the last read, there is an order.
 /// assert_eq!((explanation.operation, explanation.died_at), (3, 350));
 /// assert_eq!(explanation.order, Some(vec![0, 1, 2]));
 /// // What was read was written before.
-/// let read = explanation.answers.iter().find(|answer| answer.operation == 3).expect("it is in the core");
+/// let read =
+///     explanation.answers.iter().find(|answer| answer.operation == 3).expect("it is in the core");
 /// assert_eq!((read.sources[0].operation, read.sources[0].relation), (0, Relation::Before));
 /// assert!(explanation.text(&register, &history).contains("cannot be ordered"));
 /// # Ok::<(), squall_checkers::history::HistoryError>(())
@@ -72,32 +76,33 @@ const ANSWERS_MAX: usize = 32;
 pub struct Explanation<K> {
     /// The object.
     pub key: K,
-    /// The operation without a place: without its return, the history up to then is linearizable. Operations that were
-    /// pending at that time count with the answers that they got later.
+    /// The operation without a place: without its return, the history up to then is linearizable.
+    /// Operations that were pending at that time count with the answers that they got later.
     pub operation: u64,
     /// The time of its return.
     pub died_at: u64,
     /// The number of operations of this key that were answered until then, including this one.
     pub answered: usize,
-    /// An order of all operations that returned before: the longest prefix that is linearizable. It may contain
-    /// operations that had not returned. `None` if a limit was hit.
+    /// An order of all operations that returned before: the longest prefix that is linearizable. It
+    /// may contain operations that had not returned. `None` if a limit was hit.
     pub order: Option<Vec<u64>>,
-    /// The possible states of the object just before that return, as the model describes them. If there are many, these
-    /// are some of them.
+    /// The possible states of the object just before that return, as the model describes them. If
+    /// there are many, these are some of them.
     pub states: Vec<Reached>,
     /// The other operations that were pending at that time, by invocation.
     pub pending: Vec<u64>,
     /// Operations that cannot be ordered.
     pub core: Core,
-    /// The sources of the answers in the core, by invocation. If the core has more than 32 operations, only the last ones
-    /// and the one that died are included.
+    /// The sources of the answers in the core, by invocation. If the core has more than 32
+    /// operations, only the last ones and the one that died are included.
     pub answers: Vec<Answer>,
 }
 
 impl<K> Explanation<K> {
     /// The same explanation with another name for the key.
     pub(crate) fn with_key<L>(self, key: L) -> Explanation<L> {
-        let Self { key: _, operation, died_at, answered, order, states, pending, core, answers } = self;
+        let Self { key: _, operation, died_at, answered, order, states, pending, core, answers } =
+            self;
         Explanation { key, operation, died_at, answered, order, states, pending, core, answers }
     }
 }
@@ -113,14 +118,15 @@ pub struct Reached {
 
 /// Operations that cannot be ordered, whichever other operations are taken into account.
 ///
-/// That means: they have no order by themselves, and none together with any selection of the other operations of the
-/// prefix. The set is *minimal* if this is true of no set with one operation less: its operations can then be ordered,
-/// together with some selection.
+/// That means: they have no order by themselves, and none together with any selection of the other
+/// operations of the prefix. The set is *minimal* if this is true of no set with one operation
+/// less: its operations can then be ordered, together with some selection.
 ///
-/// The simpler definition "not linearizable, but linearizable without any one of its operations" would not do. A read of
-/// the old value would then be a core by itself as soon as its write is left out, and explain nothing. Leaving out a
-/// write can even make a correct read look wrong. With the definition used here, an operation that is left out may still
-/// have taken place, so the remaining ones are to blame.
+/// The simpler definition "not linearizable, but linearizable without any one of its operations"
+/// would not do. A read of the old value would then be a core by itself as soon as its write is
+/// left out, and explain nothing. Leaving out a write can even make a correct read look wrong. With
+/// the definition used here, an operation that is left out may still have taken place, so the
+/// remaining ones are to blame.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Core {
     /// By invocation. The operation that died is always among them.
@@ -136,9 +142,10 @@ pub struct Answer {
     pub operation: u64,
     /// True if the answer is possible before any other operation.
     pub fits_initially: bool,
-    /// The operations that make this answer possible, by invocation. If a single operation suffices, these are all that
-    /// do (for a value that was read, its writes). Otherwise they are operations that the answer needs together. Empty if
-    /// the answer fits initially, or if no operations lead to it.
+    /// The operations that make this answer possible, by invocation. If a single operation
+    /// suffices, these are all that do (for a value that was read, its writes). Otherwise they are
+    /// operations that the answer needs together. Empty if the answer fits initially, or if no
+    /// operations lead to it.
     pub sources: Vec<Source>,
     /// True if the sources are complete. Otherwise a limit was hit.
     pub is_complete: bool,
@@ -170,9 +177,9 @@ pub enum Relation {
 
 /// Explains a verdict: why there is no order of the operations on `illegal.key`.
 ///
-/// It runs several searches, each within `limits`. All searches for the core together stay within the same number of
-/// configurations. Parts that were not found within the limits are left open and marked so. The result depends only on
-/// the arguments, unless there is a limit on time.
+/// It runs several searches, each within `limits`. All searches for the core together stay within
+/// the same number of configurations. Parts that were not found within the limits are left open and
+/// marked so. The result depends only on the arguments, unless there is a limit on time.
 ///
 /// # Panics
 ///
@@ -189,11 +196,18 @@ pub fn explain<M: Model>(
             of_key.push(place);
         }
     }
-    explain_key(&HistoryOf::new(model, history), &of_key, illegal.operation, limits).with_key(illegal.key.clone())
+    explain_key(&HistoryOf::new(model, history), &of_key, illegal.operation, limits)
+        .with_key(illegal.key.clone())
 }
 
-/// The explanation without the types of the model. `of_key` has the positions of all operations on the illegal key.
-pub(crate) fn explain_key(history: &dyn AnyHistory, of_key: &[u32], culprit: u64, limits: Limits<'_>) -> Explanation<()> {
+/// The explanation without the types of the model. `of_key` has the positions of all operations on
+/// the illegal key.
+pub(crate) fn explain_key(
+    history: &dyn AnyHistory,
+    of_key: &[u32],
+    culprit: u64,
+    limits: Limits<'_>,
+) -> Explanation<()> {
     let object = history.object(of_key);
     let alone = |answered| sources::alone(history, of_key, answered);
     let prefix = Prefix::new(&*object, culprit);
@@ -206,8 +220,13 @@ pub(crate) fn explain_key(history: &dyn AnyHistory, of_key: &[u32], culprit: u64
     let core = conflict::find(&prefix, limits);
     let id = |place: &usize| prefix.operation(*place).id;
     let skipped = core.places.len().saturating_sub(ANSWERS_MAX);
-    let told = core.places.iter().enumerate().filter(|(number, place)| skipped <= *number || **place == prefix.culprit);
-    let answers = told.map(|(_, place)| sources::answer(&prefix, alone(id(place)), *place, limits)).collect();
+    let told = core
+        .places
+        .iter()
+        .enumerate()
+        .filter(|(number, place)| skipped <= *number || **place == prefix.culprit);
+    let answers =
+        told.map(|(_, place)| sources::answer(&prefix, alone(id(place)), *place, limits)).collect();
     Explanation {
         key: (),
         operation: culprit.id,
@@ -216,17 +235,22 @@ pub(crate) fn explain_key(history: &dyn AnyHistory, of_key: &[u32], culprit: u64
         order: order.map(|(order, _)| order).or(death.order),
         states: death.states,
         pending: prefix.pending(),
-        core: Core { operations: core.places.iter().map(id).collect(), is_minimal: core.is_minimal },
+        core: Core {
+            operations: core.places.iter().map(id).collect(),
+            is_minimal: core.is_minimal,
+        },
         answers,
     }
 }
 
-/// Returns an order of all operations that returned before the death, and the state that it leads to.
+/// Returns an order of all operations that returned before the death, and the state that it leads
+/// to.
 fn order(prefix: &Prefix<'_>, limits: Limits<'_>) -> Option<(Vec<u64>, Option<Reached>)> {
     let object = prefix.just_before();
     let SearchResult::Order(order) = algorithm::judge(&*object, limits) else { return None };
     let ids = object.ids(&order);
-    let reached = object.state_after(&order).map(|state| Reached { state, after: death::tail(&ids) });
+    let reached =
+        object.state_after(&order).map(|state| Reached { state, after: death::tail(&ids) });
     Some((ids, reached))
 }
 

@@ -1,7 +1,7 @@
 //! Tests whether some operations can be ordered if others may be left out.
 //!
-//! All explanations are built from this test. Configuration sets already support operations that may be left out: these
-//! are free while they are pending, and gone after their return.
+//! All explanations are built from this test. Configuration sets already support operations that
+//! may be left out: these are free while they are pending, and gone after their return.
 //!
 //! Not here: the questions that are asked (`core`, `sources`).
 
@@ -20,14 +20,16 @@ pub(super) struct Prefix<'a> {
     places: Vec<u32>,
     /// The operation that died, as a position in `places`.
     pub culprit: usize,
-    /// True for operations that had returned by then. Others may have had their effect, with the answer that they got later.
+    /// True for operations that had returned by then. Others may have had their effect, with the
+    /// answer that they got later.
     returned: Vec<bool>,
 }
 
 /// The role of an operation in a question.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Part {
-    /// It must be in the order, with its answer and at a time between its invocation and its return.
+    /// It must be in the order, with its answer and at a time between its invocation and its
+    /// return.
     Certain,
     /// It may be in the order.
     Optional,
@@ -46,8 +48,12 @@ impl<'a> Prefix<'a> {
             Event::Return(_) => None,
         });
         let places: Vec<u32> = invoked.collect();
-        let returned = places.iter().map(|place| partition.ops[*place as usize].returned <= died).collect();
-        let culprit = places.iter().position(|place| *place == culprit).expect("it was invoked before it returned");
+        let returned =
+            places.iter().map(|place| partition.ops[*place as usize].returned <= died).collect();
+        let culprit = places
+            .iter()
+            .position(|place| *place == culprit)
+            .expect("it was invoked before it returned");
         Self { object, places, culprit, returned }
     }
 
@@ -71,16 +77,25 @@ impl<'a> Prefix<'a> {
         self.object.part(&self.places.iter().map(|place| (*place, true)).collect::<Vec<_>>())
     }
 
-    /// Returns the operations as they are known just before the death. Those that had not returned have an unknown outcome.
+    /// Returns the operations as they are known just before the death. Those that had not returned
+    /// have an unknown outcome.
     pub(super) fn just_before(&self) -> Box<dyn Object + 'a> {
         let is_answered = |place: usize| place != self.culprit && self.returned[place];
-        let parts: Vec<_> = self.places.iter().enumerate().map(|(place, operation)| (*operation, is_answered(place))).collect();
+        let parts: Vec<_> = self
+            .places
+            .iter()
+            .enumerate()
+            .map(|(place, operation)| (*operation, is_answered(place)))
+            .collect();
         self.object.part(&parts)
     }
 
     /// Returns the ids of the operations that were pending at the death, except the one that died.
     pub(super) fn pending(&self) -> Vec<u64> {
-        (0..self.len()).filter(|place| !self.returned[*place]).map(|place| self.operation(place).id).collect()
+        (0..self.len())
+            .filter(|place| !self.returned[*place])
+            .map(|place| self.operation(place).id)
+            .collect()
     }
 
     fn is_read(&self, place: usize) -> bool {
@@ -92,7 +107,12 @@ impl<'a> Prefix<'a> {
     }
 
     /// Returns whether there is an order; `None` if a limit was hit. The cost is added to `spent`.
-    pub(super) fn is_possible(&self, parts: &[Part], limits: Limits<'_>, spent: &mut u64) -> Option<bool> {
+    pub(super) fn is_possible(
+        &self,
+        parts: &[Part],
+        limits: Limits<'_>,
+        spent: &mut u64,
+    ) -> Option<bool> {
         assert_eq!(parts.len(), self.len(), "each operation has its part");
         let parts = self.without_the_useless(parts);
         let kept = || parts.iter().zip(&self.places).filter(|(part, _)| **part != Part::Absent);
@@ -104,17 +124,21 @@ impl<'a> Prefix<'a> {
             65..=256 => walk::<4>(&*object, &certain, &mut meter),
             257..=PENDING_MAX => walk::<{ PENDING_MAX / 64 }>(&*object, &certain, &mut meter),
             _ => {
-                // Most other questions are too wide as well, and each one costs a pass over the history.
+                // Most other questions are too wide as well, and each one costs a pass over the
+                // history.
                 *spent = spent.saturating_add(limits.configurations).saturating_add(1);
                 return None;
             }
         };
-        *spent = spent.saturating_add(meter.spent() + object.partition().events.len() as u64 / EVENTS_PER_CONFIGURATION);
+        *spent = spent.saturating_add(
+            meter.spent() + object.partition().events.len() as u64 / EVENTS_PER_CONFIGURATION,
+        );
         found.ok()
     }
 
-    /// Leaves out optional operations that cannot help. Reads only add requirements. Writes of values that no operation
-    /// sees do not help either, if the object holds one value and no operation requires that it is *not* some value.
+    /// Leaves out optional operations that cannot help. Reads only add requirements. Writes of
+    /// values that no operation sees do not help either, if the object holds one value and no
+    /// operation requires that it is *not* some value.
     fn without_the_useless(&self, parts: &[Part]) -> Vec<Part> {
         let mut parts = parts.to_vec();
         for (place, part) in parts.iter_mut().enumerate() {
@@ -123,7 +147,9 @@ impl<'a> Prefix<'a> {
             }
         }
         if let Some(seen) = self.seen_values(&parts) {
-            for (place, part) in parts.iter_mut().enumerate().filter(|(_, part)| **part == Part::Optional) {
+            for (place, part) in
+                parts.iter_mut().enumerate().filter(|(_, part)| **part == Part::Optional)
+            {
                 let written = self.access(place).and_then(|access| written(&access));
                 if written.is_some_and(|value| seen.get(&value).is_none()) {
                     *part = Part::Absent;
@@ -175,7 +201,11 @@ fn written<'a>(access: &Access<'a>) -> Option<Value<'a>> {
 }
 
 /// Follows all configurations through the events. Returns whether one is left.
-fn walk<const W: usize>(object: &dyn Object, certain: &[bool], meter: &mut Meter<'_>) -> Result<bool, Halt> {
+fn walk<const W: usize>(
+    object: &dyn Object,
+    certain: &[bool],
+    meter: &mut Meter<'_>,
+) -> Result<bool, Halt> {
     let partition = object.partition();
     assert_eq!(certain.len(), partition.ops.len(), "both left out the same operations");
     meter.look(0).map_err(Halt::Limit)?;
@@ -185,7 +215,8 @@ fn walk<const W: usize>(object: &dyn Object, certain: &[bool], meter: &mut Meter
     for event in &partition.events {
         match *event {
             Event::Invoke(index) => {
-                let is_free = !certain[index as usize] || partition.ops[index as usize].returned == NEVER;
+                let is_free =
+                    !certain[index as usize] || partition.ops[index as usize].returned == NEVER;
                 let pending = pending(&*machine, partition, &numbers, index);
                 frontier.invoke(&mut *machine, pending, is_free);
             }

@@ -1,8 +1,9 @@
 //! The possible sources of an answer.
 //!
-//! Sources are found by the effects of operations, not by their names, so this works for every model. An operation is a
-//! source if the answer is possible after it and was not before. If no single operation suffices (a list of three
-//! elements has three appends), the sources are a minimal set with which the answer can be ordered.
+//! Sources are found by the effects of operations, not by their names, so this works for every
+//! model. An operation is a source if the answer is possible after it and was not before. If no
+//! single operation suffices (a list of three elements has three appends), the sources are a
+//! minimal set with which the answer can be ordered.
 //!
 //! Not here: the operations that contradict the answer (`core`).
 
@@ -22,21 +23,34 @@ pub(super) enum Alone {
     Any(Vec<Bare>),
 }
 
-/// Finds the operations that make an answer possible by themselves, among all operations of its key.
+/// Finds the operations that make an answer possible by themselves, among all operations of its
+/// key.
 pub(super) fn alone(history: &dyn AnyHistory, of_key: &[u32], answered: u64) -> Alone {
     let places = || of_key.iter().map(|place| *place as usize);
-    let place = places().find(|place| history.bare(*place).id == answered).expect("it is about this key");
+    let place =
+        places().find(|place| history.bare(*place).id == answered).expect("it is about this key");
     if history.is_possible_after(None, place) {
         return Alone::Nothing;
     }
-    let would_do = |source: &usize| *source != place && history.is_possible_after(Some(*source), place);
+    let would_do =
+        |source: &usize| *source != place && history.is_possible_after(Some(*source), place);
     Alone::Any(places().filter(would_do).map(|source| history.bare(source)).collect())
 }
 
 /// Finds the sources of the answer to the operation at `place`.
-pub(super) fn answer(prefix: &Prefix<'_>, alone: Alone, place: usize, limits: Limits<'_>) -> Answer {
+pub(super) fn answer(
+    prefix: &Prefix<'_>,
+    alone: Alone,
+    place: usize,
+    limits: Limits<'_>,
+) -> Answer {
     let operation = prefix.operation(place);
-    let mut answer = Answer { operation: operation.id, fits_initially: false, sources: vec![], is_complete: true };
+    let mut answer = Answer {
+        operation: operation.id,
+        fits_initially: false,
+        sources: vec![],
+        is_complete: true,
+    };
     let mut sources = match alone {
         Alone::Nothing => return Answer { fits_initially: true, ..answer },
         Alone::Any(sources) => sources,
@@ -46,13 +60,18 @@ pub(super) fn answer(prefix: &Prefix<'_>, alone: Alone, place: usize, limits: Li
         sources = needed.iter().map(|place| prefix.operation(*place)).collect();
         answer.is_complete = is_complete;
     }
-    sort::by(&mut sources, |one, other| (one.invoked_at, one.id).cmp(&(other.invoked_at, other.id)));
-    answer.sources =
-        sources.iter().map(|source| Source { operation: source.id, relation: relation(source, &operation) }).collect();
+    sort::by(&mut sources, |one, other| {
+        (one.invoked_at, one.id).cmp(&(other.invoked_at, other.id))
+    });
+    answer.sources = sources
+        .iter()
+        .map(|source| Source { operation: source.id, relation: relation(source, &operation) })
+        .collect();
     answer
 }
 
-/// Finds a minimal set with which the answer can be ordered, by positions. Also returns whether that is certain.
+/// Finds a minimal set with which the answer can be ordered, by positions. Also returns whether
+/// that is certain.
 fn together(prefix: &Prefix<'_>, place: usize, limits: Limits<'_>) -> (Vec<usize>, bool) {
     let suffices = |set: &[usize], limits: Limits<'_>, spent: &mut u64| {
         let mut parts = vec![Part::Absent; prefix.len()];

@@ -1,4 +1,5 @@
-//! The explanation as text for a terminal. It fits a screen, and names the parts that it leaves out.
+//! The explanation as text for a terminal. It fits a screen, and names the parts that it leaves
+//! out.
 //!
 //! Not here: the explanation itself (`super`).
 
@@ -18,21 +19,29 @@ const PENDING_SHOWN: usize = 4;
 const CALL_SHOWN: usize = 60;
 
 impl<K> Explanation<K> {
-    /// Formats the explanation for people, in at most forty lines. The history must be the explained one. Operations that
-    /// it does not contain are named only by their ids.
-    pub fn text<M: Model<Key = K>>(&self, model: &M, history: &History<M::Input, M::Output>) -> String {
+    /// Formats the explanation for people, in at most forty lines. The history must be the
+    /// explained one. Operations that it does not contain are named only by their ids.
+    pub fn text<M: Model<Key = K>>(
+        &self,
+        model: &M,
+        history: &History<M::Input, M::Output>,
+    ) -> String {
         self.text_with_lines(model, history, &[])
     }
 
-    /// The same with the line of each operation in its file. `lines` has them in the order of the history. An operation
-    /// without a line is named without it.
+    /// The same with the line of each operation in its file. `lines` has them in the order of the
+    /// history. An operation without a line is named without it.
     pub fn text_with_lines<M: Model<Key = K>>(
         &self,
         model: &M,
         history: &History<M::Input, M::Output>,
         lines: &[usize],
     ) -> String {
-        self.without_key().told(&HistoryOf::new(model, history), &model.describe_key(&self.key), lines)
+        self.without_key().told(
+            &HistoryOf::new(model, history),
+            &model.describe_key(&self.key),
+            lines,
+        )
     }
 
     fn without_key(&self) -> Explanation<()> {
@@ -83,7 +92,9 @@ impl Teller<'_> {
     }
 
     fn operation(&self, id: u64) -> String {
-        let Some(place) = self.ids.iter().position(|other| *other == id) else { return format!("operation {id}") };
+        let Some(place) = self.ids.iter().position(|other| *other == id) else {
+            return format!("operation {id}");
+        };
         let (operation, call) = (self.history.bare(place), self.history.describe(place));
         let returned = match operation.outcome {
             Outcome::Unknown => String::new(),
@@ -92,10 +103,14 @@ impl Teller<'_> {
         let line = self.lines.get(place).map(|line| format!(" in line {line}")).unwrap_or_default();
         let mut call = cut(&call, CALL_SHOWN);
         // The model describes a failed operation like one of unknown outcome.
-        if let (Outcome::Fail, Some(asked)) = (&operation.outcome, call.strip_suffix("-> unknown")) {
+        if let (Outcome::Fail, Some(asked)) = (&operation.outcome, call.strip_suffix("-> unknown"))
+        {
             call = format!("{asked}-> failed");
         }
-        format!("operation {id} of client {}{line} ({call}, {}..{returned})", operation.client, operation.invoked_at)
+        format!(
+            "operation {id} of client {}{line} ({call}, {}..{returned})",
+            operation.client, operation.invoked_at
+        )
     }
 
     fn core(&self, explanation: &Explanation<()>, lines: &mut Vec<String>) {
@@ -106,8 +121,12 @@ impl Teller<'_> {
             "a limit was hit, so fewer might do"
         };
         lines.push(match core.len() {
-            1 => "it cannot be ordered, whichever other operations are taken into account:".to_owned(),
-            many => format!("these {many} cannot be ordered, whichever others are taken into account ({minimal}):"),
+            1 => "it cannot be ordered, whichever other operations are taken into account:"
+                .to_owned(),
+            many => format!(
+                "these {many} cannot be ordered, whichever others are taken into account \
+                 ({minimal}):"
+            ),
         });
         // The last ones are the closest to the death.
         let hidden = core.len().saturating_sub(CORE_SHOWN);
@@ -131,13 +150,18 @@ impl Teller<'_> {
             if answer.sources.is_empty() {
                 lines.push(match answer.is_complete {
                     true => format!("no operation leads to the answer of operation {id}"),
-                    false => format!("a limit was hit before it was known what leads to the answer of operation {id}"),
+                    false => format!(
+                        "a limit was hit before it was known what leads to the answer of operation \
+                         {id}"
+                    ),
                 });
                 continue;
             }
             lines.push(format!("the answer of operation {id} could come from:"));
             let shown = answer.sources.iter().take(SOURCES_SHOWN);
-            lines.extend(shown.map(|source| format!("  - {}, {}", self.operation(source.operation), when(source.relation))));
+            lines.extend(shown.map(|source| {
+                format!("  - {}, {}", self.operation(source.operation), when(source.relation))
+            }));
             more(answer.sources.len(), SOURCES_SHOWN, lines);
         }
         more(answers.len(), ANSWERS_SHOWN, lines);

@@ -1,18 +1,19 @@
 //! Blocks of operations that must come in one piece, their zones, and the order of the blocks.
 //!
-//! The zone of a block reaches from its first return to its last invocation. If the return is first, the block must last for the whole
-//! zone, so no two such zones may overlap. Otherwise the whole block can happen at one moment in between, which must be outside of
-//! those zones.
+//! The zone of a block reaches from its first return to its last invocation. If the return is
+//! first, the block must last for the whole zone, so no two such zones may overlap. Otherwise the
+//! whole block can happen at one moment in between, which must be outside of those zones.
 //!
-//! All results are for the history of the first `end` events. Operations that return later may have taken
-//! effect, but need not have.
+//! All results are for the history of the first `end` events. Operations that return later may have
+//! taken effect, but need not have.
 //! Not here: compare-and-sets that failed (`refused`).
 
 use super::calls::{Call, Calls, NONE, Node};
 use crate::mutants::mutant;
 use crate::sort;
 
-/// A block: a write, the operations that followed it, and their reads. It may begin with the initial value instead.
+/// A block: a write, the operations that followed it, and their reads. It may begin with the
+/// initial value instead.
 #[derive(Debug, Clone, Copy)]
 struct Block {
     first: Node,
@@ -28,8 +29,9 @@ impl Block {
         self.first_return < self.last_invocation
     }
 
-    /// Returns the moment at which the block happens: when all its operations were invoked, or at the end of the zone
-    /// around that moment. A block that must last for some time begins at its first return.
+    /// Returns the moment at which the block happens: when all its operations were invoked, or at
+    /// the end of the zone around that moment. A block that must last for some time begins at its
+    /// first return.
     fn begins(&self, zones: &[(u32, u32)]) -> u32 {
         if self.is_forward() { self.first_return } else { outside(zones, self.last_invocation) }
     }
@@ -127,7 +129,8 @@ impl Blocks {
         }
     }
 
-    /// Follows each block from its beginning. A write or append that no operation saw is a block by itself.
+    /// Follows each block from its beginning. A write or append that no operation saw is a block by
+    /// itself.
     fn gather(&mut self, calls: &Calls, end: u32) -> Option<()> {
         let mut followed = 0;
         if self.is_needed[calls.initial as usize] {
@@ -141,14 +144,19 @@ impl Blocks {
                     followed += self.follow(calls, end, piece)?;
                 }
             } else if span.returned <= end {
-                self.blocks.push(Block { first: piece, first_return: span.returned, last_invocation: span.invoked });
+                self.blocks.push(Block {
+                    first: piece,
+                    first_return: span.returned,
+                    last_invocation: span.invoked,
+                });
             }
         }
         // The remaining values wait for each other in a cycle.
         (followed == self.needed || mutant!(CirclesAreBlocks)).then_some(())
     }
 
-    /// Adds the block that begins with `first`, if it has an order. Returns the number of its values.
+    /// Adds the block that begins with `first`, if it has an order. Returns the number of its
+    /// values.
     fn follow(&mut self, calls: &Calls, end: u32, first: Node) -> Option<usize> {
         let mut block = Block { first, first_return: u32::MAX, last_invocation: 0 };
         let (mut node, mut values) = (first, 0);
@@ -172,21 +180,26 @@ impl Blocks {
     /// Sorts the blocks by their moments; `None` if one has none.
     fn arrange(&mut self) -> Option<()> {
         let forward = self.blocks.iter().filter(|block| block.is_forward());
-        let mut zones: Vec<(u32, u32)> = forward.map(|block| (block.first_return, block.last_invocation)).collect();
+        let mut zones: Vec<(u32, u32)> =
+            forward.map(|block| (block.first_return, block.last_invocation)).collect();
         zones.sort_unstable();
         if zones.windows(2).any(|pair| pair[1].0 < pair[0].1) && !mutant!(ZonesOverlap) {
             return None;
         }
-        if self.blocks.iter().any(|block| block.first_return < block.begins(&zones)) && !mutant!(BlocksWithinZones) {
+        if self.blocks.iter().any(|block| block.first_return < block.begins(&zones))
+            && !mutant!(BlocksWithinZones)
+        {
             return None;
         }
         // A zone that ends where another block begins comes first, because it began earlier.
-        sort::by_number(&mut self.blocks, |block| 2 * u64::from(block.begins(&zones)) + u64::from(!block.is_forward()));
+        sort::by_number(&mut self.blocks, |block| {
+            2 * u64::from(block.begins(&zones)) + u64::from(!block.is_forward())
+        });
         Some(())
     }
 
-    /// For each of these failed operations, moves a block to a place where the value is not the expected one; `None` if
-    /// no block can be moved.
+    /// For each of these failed operations, moves a block to a place where the value is not the
+    /// expected one; `None` if no block can be moved.
     ///
     /// Blocks change places only if real time allows both orders.
     pub(super) fn make_way(&mut self, calls: &Calls, end: u32, homeless: &[u32]) -> Option<()> {
@@ -196,15 +209,24 @@ impl Blocks {
     fn make_way_for(&mut self, calls: &Calls, end: u32, refused: u32) -> Option<()> {
         let Call::Refused(unexpected) = calls.calls[refused as usize] else { return None };
         let until = calls.spans[refused as usize].returned;
-        // The failed operation must come before this block, which has an operation that was invoked after its return.
-        let late = self.blocks.iter().position(|block| until < block.last_invocation).unwrap_or(self.blocks.len());
+        // The failed operation must come before this block, which has an operation that was invoked
+        // after its return.
+        let late = self
+            .blocks
+            .iter()
+            .position(|block| until < block.last_invocation)
+            .unwrap_or(self.blocks.len());
         if let Some(place) = self.movable_from_before(late, unexpected) {
             self.blocks[place..late].rotate_left(1);
         } else if let Some(place) = self.movable_from_behind(calls, late, until, unexpected) {
             self.blocks[late..=place].rotate_right(1);
         } else {
-            let may_precede = |block: &Block| self.blocks.get(late).is_none_or(|late| block.last_invocation <= late.first_return);
-            let block = self.unneeded(calls, end).find(|block| block.last_invocation <= until && may_precede(block))?;
+            let may_precede = |block: &Block| {
+                self.blocks.get(late).is_none_or(|late| block.last_invocation <= late.first_return)
+            };
+            let block = self
+                .unneeded(calls, end)
+                .find(|block| block.last_invocation <= until && may_precede(block))?;
             self.blocks.insert(late, block);
         }
         Some(())
@@ -224,11 +246,18 @@ impl Blocks {
     }
 
     /// Finds a block after `late` that can also be before it, and that may have begun by `until`.
-    fn movable_from_behind(&self, calls: &Calls, late: usize, until: u32, unexpected: Node) -> Option<usize> {
+    fn movable_from_behind(
+        &self,
+        calls: &Calls,
+        late: usize,
+        until: u32,
+        unexpected: Node,
+    ) -> Option<usize> {
         let mut overtakes = self.blocks.get(late)?.first_return;
         (late + 1..self.blocks.len().min(late + REACH)).find(|place| {
             let block = &self.blocks[*place];
-            let may_begin = ![calls.initial, unexpected].contains(&block.first) && calls.span_of(block.first).invoked <= until;
+            let may_begin = ![calls.initial, unexpected].contains(&block.first)
+                && calls.span_of(block.first).invoked <= until;
             let in_time = block.last_invocation <= overtakes || mutant!(BlocksMoveAhead);
             let fits = may_begin && in_time;
             overtakes = overtakes.min(block.first_return);
@@ -240,10 +269,18 @@ impl Blocks {
     fn unneeded<'a>(&'a self, calls: &'a Calls, end: u32) -> impl Iterator<Item = Block> + 'a {
         (0..).zip(&calls.writers).filter_map(move |(first, writer)| {
             let span = calls.spans[*writer as usize];
-            let is_write = matches!(calls.calls[*writer as usize], Call::Write(_) | Call::Append(_));
-            let is_free = is_write && span.invoked <= end && end < span.returned && !self.is_needed[first as usize];
+            let is_write =
+                matches!(calls.calls[*writer as usize], Call::Write(_) | Call::Append(_));
+            let is_free = is_write
+                && span.invoked <= end
+                && end < span.returned
+                && !self.is_needed[first as usize];
             let is_new = || self.blocks.iter().all(|block| block.first != first);
-            (is_free && is_new()).then_some(Block { first, first_return: u32::MAX, last_invocation: span.invoked })
+            (is_free && is_new()).then_some(Block {
+                first,
+                first_return: u32::MAX,
+                last_invocation: span.invoked,
+            })
         })
     }
 
@@ -255,7 +292,8 @@ impl Blocks {
         node
     }
 
-    /// Returns all operations except the failed ones, in the order of the blocks, each with the value after it.
+    /// Returns all operations except the failed ones, in the order of the blocks, each with the
+    /// value after it.
     pub(super) fn order(&self, calls: &Calls) -> Vec<(u32, Node)> {
         let mut order = Vec::with_capacity(calls.calls.len());
         for block in &self.blocks {
@@ -278,7 +316,8 @@ impl Blocks {
 }
 
 impl Block {
-    /// Adds the next part of the block; `None` if that part returned before an earlier part was invoked.
+    /// Adds the next part of the block; `None` if that part returned before an earlier part was
+    /// invoked.
     fn add(&mut self, first_return: u32, last_invocation: u32) -> Option<()> {
         if first_return < self.last_invocation && !mutant!(BlocksHaveNoOrder) {
             return None;

@@ -30,7 +30,8 @@ pub(super) enum Call {
     Refused(Node),
 }
 
-/// The interval in which an operation was pending, as positions among the events counted from 1; 0 is before all.
+/// The interval in which an operation was pending, as positions among the events counted from 1; 0
+/// is before all.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Span {
     pub invoked: u32,
@@ -50,16 +51,20 @@ pub(super) struct Calls {
 }
 
 impl Calls {
-    /// `None` if a value was written twice, if a value cannot be split into pieces, or if there is any other kind of operation.
+    /// `None` if a value was written twice, if a value cannot be split into pieces, or if there is
+    /// any other kind of operation.
     pub(super) fn new(object: &dyn Object) -> Option<Self> {
         let partition = object.partition();
         let accesses = object.all(|operation| object.access(operation))?;
         let mut builder = Builder::new(object.initial_value());
         (0..).zip(&accesses).try_for_each(|(index, access)| builder.write(index, *access))?;
-        if builder.has_appends && !(builder.initial == Value::Absent && builder.pieces.are_separable()) {
+        if builder.has_appends
+            && !(builder.initial == Value::Absent && builder.pieces.are_separable())
+        {
             return None;
         }
-        // In the order of returns, so that of two operations that contradict each other the later one is blamed.
+        // In the order of returns, so that of two operations that contradict each other the later
+        // one is blamed.
         let mut calls = vec![Call::Refused(NONE); accesses.len()];
         builder.before = vec![NONE; builder.pieces.len()];
         for event in &partition.events {
@@ -73,7 +78,8 @@ impl Calls {
             }
         }
         let initial = builder.initial_node();
-        let span = |op: &Op| Span { invoked: op.invoked + 1, returned: op.returned.saturating_add(1) };
+        let span =
+            |op: &Op| Span { invoked: op.invoked + 1, returned: op.returned.saturating_add(1) };
         let spans = partition.ops.iter().map(span).collect();
         Some(Self { calls, spans, writers: builder.writers, before: builder.before, initial })
     }
@@ -99,7 +105,14 @@ struct Builder<'a> {
 
 impl<'a> Builder<'a> {
     fn new(initial: Value<'a>) -> Self {
-        Self { initial, has_appends: false, pieces: Pieces::new(), writers: vec![], is_append: vec![], before: vec![] }
+        Self {
+            initial,
+            has_appends: false,
+            pieces: Pieces::new(),
+            writers: vec![],
+            is_append: vec![],
+            before: vec![],
+        }
     }
 
     fn initial_node(&self) -> Node {
@@ -109,7 +122,9 @@ impl<'a> Builder<'a> {
     /// Notes the piece that an operation wrote; `None` if it is not unique.
     fn write(&mut self, operation: u32, access: Access<'a>) -> Option<()> {
         let (value, is_append) = match access {
-            Access::Write(value) | Access::Swap { new: value, done: None | Some(true), .. } => (value, false),
+            Access::Write(value) | Access::Swap { new: value, done: None | Some(true), .. } => {
+                (value, false)
+            }
             Access::Append(bytes) => (Value::Bytes(bytes), true),
             Access::Read(_) | Access::Swap { done: Some(false), .. } => return Some(()),
         };
@@ -129,12 +144,15 @@ impl<'a> Builder<'a> {
             Access::Read(value) => Call::Read(self.see(value).unwrap_or(NONE)),
             Access::Write(value) => Call::Write(self.pieces.whole(value)?),
             Access::Append(bytes) => Call::Append(self.pieces.whole(Value::Bytes(bytes))?),
-            Access::Swap { expected, done: Some(false), .. } => Call::Refused(self.last_piece(expected)),
+            Access::Swap { expected, done: Some(false), .. } => {
+                Call::Refused(self.last_piece(expected))
+            }
             Access::Swap { expected, new, .. } => {
                 let piece = self.pieces.whole(new)?;
                 let expected = match self.see(expected) {
                     Some(node) => node,
-                    // It contradicts another operation. Only a search can tell from which moment on.
+                    // It contradicts another operation. Only a search can tell from which moment
+                    // on.
                     None if self.last_piece(expected) != NONE => return None,
                     None => NONE,
                 };
@@ -177,9 +195,11 @@ impl<'a> Builder<'a> {
             return self.initial_node();
         }
         match value {
-            Value::Bytes(bytes) if self.has_appends => {
-                self.pieces.take_apart(bytes).and_then(|parts| parts.last()).map_or(NONE, |(piece, _)| *piece)
-            }
+            Value::Bytes(bytes) if self.has_appends => self
+                .pieces
+                .take_apart(bytes)
+                .and_then(|parts| parts.last())
+                .map_or(NONE, |(piece, _)| *piece),
             _ => self.pieces.whole(value).unwrap_or(NONE),
         }
     }

@@ -26,13 +26,22 @@ pub(super) struct Pieces<'a> {
 
 impl<'a> Pieces<'a> {
     pub(super) fn new() -> Self {
-        Self { pieces: vec![], index: Index::default(), lengths: vec![], terminator: None, last: &[], parts: vec![] }
+        Self {
+            pieces: vec![],
+            index: Index::default(),
+            lengths: vec![],
+            terminator: None,
+            last: &[],
+            parts: vec![],
+        }
     }
 
     /// Gives a written value a number; `None` if it was written before.
     pub(super) fn add(&mut self, value: Value<'a>) -> Option<Piece> {
         let (hash, pieces) = (hash_of(&value), &self.pieces);
-        if self.index.find(hash, |piece| pieces[piece as usize] == value).is_some() && !mutant!(TwiceIsUnique) {
+        if self.index.find(hash, |piece| pieces[piece as usize] == value).is_some()
+            && !mutant!(TwiceIsUnique)
+        {
             return None;
         }
         let piece = position(self.pieces.len());
@@ -50,8 +59,8 @@ impl<'a> Pieces<'a> {
         self.pieces.len()
     }
 
-    /// Prepares for values that are made of several pieces. `false` if such a value could be split in several ways,
-    /// because a piece begins with another one.
+    /// Prepares for values that are made of several pieces. `false` if such a value could be split
+    /// in several ways, because a piece begins with another one.
     pub(super) fn are_separable(&mut self) -> bool {
         let mut bytes = Vec::with_capacity(self.pieces.len());
         for piece in &self.pieces {
@@ -75,7 +84,8 @@ impl<'a> Pieces<'a> {
     pub(super) fn take_apart(&mut self, value: &'a [u8]) -> Option<&[(Piece, usize)]> {
         // Values that are read one after another mostly have the same beginning.
         if !value.starts_with(self.last) {
-            let common = self.last.iter().zip(value).take_while(|(left, right)| left == right).count();
+            let common =
+                self.last.iter().zip(value).take_while(|(left, right)| left == right).count();
             let kept = self.parts.partition_point(|(_, end)| *end <= common);
             self.parts.truncate(kept);
         }
@@ -97,13 +107,15 @@ impl<'a> Pieces<'a> {
             return Some((self.whole(Value::Bytes(&rest[..length]))?, from + length));
         }
         let fits = self.lengths.iter().take_while(|length| **length <= rest.len());
-        fits.copied().find_map(|length| Some((self.whole(Value::Bytes(&rest[..length]))?, from + length)))
+        fits.copied()
+            .find_map(|length| Some((self.whole(Value::Bytes(&rest[..length]))?, from + length)))
     }
 }
 
 fn terminator(pieces: &[&[u8]]) -> Option<u8> {
     let last = *pieces.first()?.last()?;
-    let ends_there = |piece: &&[u8]| piece.iter().position(|byte| *byte == last) == Some(piece.len() - 1);
+    let ends_there =
+        |piece: &&[u8]| piece.iter().position(|byte| *byte == last) == Some(piece.len() - 1);
     pieces.iter().all(ends_there).then_some(last)
 }
 
@@ -120,7 +132,9 @@ mod tests {
     }
 
     fn apart(pieces: &mut Pieces<'static>, value: &'static str) -> Option<Vec<Piece>> {
-        pieces.take_apart(value.as_bytes()).map(|parts| parts.iter().map(|(piece, _)| *piece).collect())
+        pieces
+            .take_apart(value.as_bytes())
+            .map(|parts| parts.iter().map(|(piece, _)| *piece).collect())
     }
 
     #[test]
@@ -133,8 +147,15 @@ mod tests {
             } else {
                 ["axbyy", "axbyybz", "axbz", "bz", "", "axbyz", "byyax"]
             };
-            let expected =
-                [Some(vec![0, 1]), Some(vec![0, 1, 2]), Some(vec![0, 2]), Some(vec![2]), Some(vec![]), None, Some(vec![1, 0])];
+            let expected = [
+                Some(vec![0, 1]),
+                Some(vec![0, 1, 2]),
+                Some(vec![0, 2]),
+                Some(vec![2]),
+                Some(vec![]),
+                None,
+                Some(vec![1, 0]),
+            ];
             assert_eq!(values.map(|value| apart(&mut pieces, value)), expected);
         }
     }

@@ -1,7 +1,8 @@
 //! Inserts compare-and-sets that failed into an order of all other operations.
 //!
-//! They change nothing, so each may stand wherever real time allows it and the value is not the expected one. In a given
-//! order the first such place is the best. If there is none, moving a block may make one.
+//! They change nothing, so each may stand wherever real time allows it and the value is not the
+//! expected one. In a given order the first such place is the best. If there is none, moving a
+//! block may make one.
 //! Not here: all other orders of the remaining operations. The search tries them.
 
 use super::super::partition::{Event, Partition};
@@ -13,8 +14,14 @@ use crate::sort;
 /// The maximum number of times that blocks are moved. After that the search decides.
 const ROUNDS: usize = 16;
 
-/// Returns an order of the operations in the first `end` events; `None` if none was found in this way.
-pub(super) fn order(calls: &Calls, partition: &Partition, end: u32, mut blocks: Blocks) -> Option<Vec<u32>> {
+/// Returns an order of the operations in the first `end` events; `None` if none was found in this
+/// way.
+pub(super) fn order(
+    calls: &Calls,
+    partition: &Partition,
+    end: u32,
+    mut blocks: Blocks,
+) -> Option<Vec<u32>> {
     for _ in 0..ROUNDS {
         match place(calls, partition, end, &blocks.order(calls)) {
             Ok(order) => return Some(order),
@@ -25,7 +32,12 @@ pub(super) fn order(calls: &Calls, partition: &Partition, end: u32, mut blocks: 
 }
 
 /// Returns the order with the failed operations, or those of them that have no place in it.
-fn place(calls: &Calls, partition: &Partition, end: u32, order: &[(u32, Node)]) -> Result<Vec<u32>, Vec<u32>> {
+fn place(
+    calls: &Calls,
+    partition: &Partition,
+    end: u32,
+    order: &[(u32, Node)],
+) -> Result<Vec<u32>, Vec<u32>> {
     let gaps = Gaps::new(calls, order);
     let mut placed: Vec<(usize, u32)> = Vec::new();
     let mut homeless = Vec::new();
@@ -40,7 +52,11 @@ fn place(calls: &Calls, partition: &Partition, end: u32, order: &[(u32, Node)]) 
         }
         if matches!(event, Event::Return(_)) {
             // Operations that are invoked from now on come later.
-            overtaken = if mutant!(RefusedOvertake) { 0 } else { overtaken.max(place_of[operation as usize]) };
+            overtaken = if mutant!(RefusedOvertake) {
+                0
+            } else {
+                overtaken.max(place_of[operation as usize])
+            };
             continue;
         }
         while gaps.first_return_after[earliest] < span.invoked {
@@ -48,7 +64,9 @@ fn place(calls: &Calls, partition: &Partition, end: u32, order: &[(u32, Node)]) 
         }
         let fits = |gap: &usize| gaps.values[*gap] != unexpected;
         let gap = (earliest.max(overtaken)..gaps.values.len()).find(fits);
-        let Some(gap) = gap.filter(|gap| gaps.last_invocation_before[*gap] <= span.returned || mutant!(RefusedTooLate)) else {
+        let Some(gap) = gap.filter(|gap| {
+            gaps.last_invocation_before[*gap] <= span.returned || mutant!(RefusedTooLate)
+        }) else {
             homeless.push(operation);
             continue;
         };
@@ -77,7 +95,8 @@ impl Gaps {
         }
         let mut first_return_after = vec![u32::MAX; order.len() + 1];
         for (gap, (operation, _)) in order.iter().enumerate().rev() {
-            first_return_after[gap] = calls.spans[*operation as usize].returned.min(first_return_after[gap + 1]);
+            first_return_after[gap] =
+                calls.spans[*operation as usize].returned.min(first_return_after[gap + 1]);
         }
         Self { values, last_invocation_before, first_return_after }
     }

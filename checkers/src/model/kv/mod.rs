@@ -1,6 +1,7 @@
 //! The model of the key-value store: get, put, append, compare-and-set, delete.
 //!
-//! Each key is an object of its own. Absent and empty are different values; an append to an absent key creates it.
+//! Each key is an object of its own. Absent and empty are different values; an append to an absent
+//! key creates it.
 //! Not here: the values that can still be distinguished (`horizon`).
 
 mod horizon;
@@ -43,8 +44,8 @@ pub enum Input {
         /// The new value.
         value: Bytes,
     },
-    /// Make a key absent; answered by [`Output::Changed`] with whether it was there, or by [`Output::Done`] if the store
-    /// does not say that.
+    /// Make a key absent; answered by [`Output::Changed`] with whether it was there, or by
+    /// [`Output::Done`] if the store does not say that.
     Delete {
         /// The key.
         key: Bytes,
@@ -132,13 +133,18 @@ impl Model for Kv {
     fn step(&self, state: &Value, input: &Input, output: Option<&Output>) -> Option<Value> {
         match (input, output) {
             (Input::Get { .. }, None) => Some(state.clone()),
-            (Input::Get { .. }, Some(Output::Value(seen))) => state.is(seen.as_ref()).then(|| state.clone()),
-            (Input::Put { value, .. }, None | Some(Output::Done)) => Some(Value::Present(value.clone())),
+            (Input::Get { .. }, Some(Output::Value(seen))) => {
+                state.is(seen.as_ref()).then(|| state.clone())
+            }
+            (Input::Put { value, .. }, None | Some(Output::Done)) => {
+                Some(Value::Present(value.clone()))
+            }
             (Input::Append { value, .. }, None | Some(Output::Done)) => Some(state.append(value)),
             (Input::Cas { expected, value, .. }, None | Some(Output::Changed(_))) => {
                 let matches = state.is(expected.as_ref());
                 let answer_fits = output.is_none_or(|output| *output == Output::Changed(matches));
-                answer_fits.then(|| if matches { Value::Present(value.clone()) } else { state.clone() })
+                answer_fits
+                    .then(|| if matches { Value::Present(value.clone()) } else { state.clone() })
             }
             (Input::Delete { .. }, None | Some(Output::Done)) => Some(Value::Absent),
             (Input::Delete { .. }, Some(Output::Changed(found))) => {
@@ -150,8 +156,12 @@ impl Model for Kv {
 
     fn advance(&self, state: Value, input: &Input, output: Option<&Output>) -> Option<Value> {
         match (input, output) {
-            (Input::Get { .. }, Some(Output::Value(seen))) => state.is(seen.as_ref()).then_some(state),
-            (Input::Cas { expected, .. }, Some(Output::Changed(false))) => (!state.is(expected.as_ref())).then_some(state),
+            (Input::Get { .. }, Some(Output::Value(seen))) => {
+                state.is(seen.as_ref()).then_some(state)
+            }
+            (Input::Cas { expected, .. }, Some(Output::Changed(false))) => {
+                (!state.is(expected.as_ref())).then_some(state)
+            }
             _ => self.step(&state, input, output),
         }
     }
@@ -208,7 +218,9 @@ impl Model for Kv {
             && matches!(earlier.input, Input::Put { .. } | Input::Append { .. });
         let hides = match later.input {
             Input::Put { .. } => matches!(later.output, None | Some(Output::Done)),
-            Input::Delete { .. } => matches!(later.output, None | Some(Output::Done | Output::Changed(true))),
+            Input::Delete { .. } => {
+                matches!(later.output, None | Some(Output::Done | Output::Changed(true)))
+            }
             Input::Get { .. } | Input::Append { .. } | Input::Cas { .. } => false,
         };
         always_possible && hides
@@ -217,15 +229,23 @@ impl Model for Kv {
     fn access<'a>(&self, call: Call<'a, Input, Output>) -> Option<Access<'a>> {
         match (call.input, call.output) {
             (Input::Get { .. }, Some(Output::Value(value))) => Some(Access::Read(seen(value))),
-            (Input::Put { value, .. }, None | Some(Output::Done)) => Some(Access::Write(Seen::Bytes(value))),
+            (Input::Put { value, .. }, None | Some(Output::Done)) => {
+                Some(Access::Write(Seen::Bytes(value)))
+            }
             (Input::Append { value, .. }, None | Some(Output::Done)) => Some(Access::Append(value)),
             (Input::Cas { expected, value, .. }, None) => {
                 Some(Access::Swap { expected: seen(expected), new: Seen::Bytes(value), done: None })
             }
             (Input::Cas { expected, value, .. }, Some(Output::Changed(done))) => {
-                Some(Access::Swap { expected: seen(expected), new: Seen::Bytes(value), done: Some(*done) })
+                Some(Access::Swap {
+                    expected: seen(expected),
+                    new: Seen::Bytes(value),
+                    done: Some(*done),
+                })
             }
-            (Input::Delete { .. }, Some(Output::Changed(false))) => Some(Access::Read(Seen::Absent)),
+            (Input::Delete { .. }, Some(Output::Changed(false))) => {
+                Some(Access::Read(Seen::Absent))
+            }
             _ => None,
         }
     }
@@ -252,7 +272,9 @@ impl Model for Kv {
     fn inert_from(&self, horizon: &Horizon, input: &Input) -> u64 {
         match input {
             Input::Put { value, .. } => horizon.observed_until(value).saturating_add(1),
-            Input::Append { value, .. } if mutant!(HorizonForgetsAppends) => horizon.observed_until(value).saturating_add(1),
+            Input::Append { value, .. } if mutant!(HorizonForgetsAppends) => {
+                horizon.observed_until(value).saturating_add(1)
+            }
             Input::Append { value, .. } => horizon.contained_until(value).saturating_add(1),
             Input::Get { .. } | Input::Cas { .. } | Input::Delete { .. } => u64::MAX,
         }
@@ -278,12 +300,27 @@ mod tests {
                 value: value.clone(),
             }));
         }
-        let mut outputs = vec![None, Some(Output::Done), Some(Output::Changed(false)), Some(Output::Changed(true))];
+        let mut outputs = vec![
+            None,
+            Some(Output::Done),
+            Some(Output::Changed(false)),
+            Some(Output::Changed(true)),
+        ];
         outputs.extend(maybe.iter().map(|value| Some(Output::Value(value.clone()))));
-        for state in [Value::Absent, Value::Unobserved, Value::Present(a.clone()), Value::Present(b.clone())] {
-            for (input, output) in inputs.iter().flat_map(|input| outputs.iter().map(move |output| (input, output.as_ref()))) {
+        for state in
+            [Value::Absent, Value::Unobserved, Value::Present(a.clone()), Value::Present(b.clone())]
+        {
+            for (input, output) in inputs
+                .iter()
+                .flat_map(|input| outputs.iter().map(move |output| (input, output.as_ref())))
+            {
                 let stepped = Kv.step(&state, input, output);
-                assert_eq!(Kv.advance(state.clone(), input, output), stepped, "{} of {state:?}", Kv.describe(input, output));
+                assert_eq!(
+                    Kv.advance(state.clone(), input, output),
+                    stepped,
+                    "{} of {state:?}",
+                    Kv.describe(input, output)
+                );
             }
         }
     }

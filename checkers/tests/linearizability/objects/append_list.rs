@@ -23,7 +23,9 @@ impl Object for AppendListObject {
     fn execute(state: &String, input: &Input, answer: Option<&Output>, next: &mut Vec<String>) {
         let (after, right) = match &input.action {
             Action::Read => (state.clone(), elements(state)),
-            Action::Append { element } => (format!("{state}{}", element.escape_ascii()), Output::Done),
+            Action::Append { element } => {
+                (format!("{state}{}", element.escape_ascii()), Output::Done)
+            }
         };
         if answer.is_none_or(|answer| *answer == right) {
             next.push(after);
@@ -40,7 +42,12 @@ impl Drawn for AppendListObject {
 
     fn input(random: &mut Random, key: Bytes) -> Input {
         let element = bytes(random.pick(&["a", "b", "c"]));
-        Input { key, action: random.pick(&[None, Some(())]).map_or(Action::Read, |()| Action::Append { element }) }
+        Input {
+            key,
+            action: random
+                .pick(&[None, Some(())])
+                .map_or(Action::Read, |()| Action::Append { element }),
+        }
     }
 
     fn answer(_: &mut Random, state: &String, input: &Input) -> Output {
@@ -49,7 +56,9 @@ impl Drawn for AppendListObject {
 
     fn any_answer(random: &mut Random, input: &Input) -> Output {
         match input.action {
-            Action::Read => elements(random.pick(&["", "a", "b", "c", "ab", "ba", "aa", "cb", "abc"])),
+            Action::Read => {
+                elements(random.pick(&["", "a", "b", "c", "ab", "ba", "aa", "cb", "abc"]))
+            }
             Action::Append { .. } => Output::Done,
         }
     }

@@ -14,7 +14,9 @@ fn run(state: &Option<Bytes>, input: &Input) -> (Option<Bytes>, Output) {
     match &input.action {
         Action::Read => (state.clone(), Output::Value(state.clone())),
         Action::Write { value } => (Some(value.clone()), Output::Done),
-        Action::Cas { expected, value } if state == expected => (Some(value.clone()), Output::Changed(true)),
+        Action::Cas { expected, value } if state == expected => {
+            (Some(value.clone()), Output::Changed(true))
+        }
         Action::Cas { .. } => (state.clone(), Output::Changed(false)),
     }
 }
@@ -28,7 +30,12 @@ impl Object for CasRegisterObject {
         place(&input.key)
     }
 
-    fn execute(state: &Option<Bytes>, input: &Input, answer: Option<&Output>, next: &mut Vec<Option<Bytes>>) {
+    fn execute(
+        state: &Option<Bytes>,
+        input: &Input,
+        answer: Option<&Output>,
+        next: &mut Vec<Option<Bytes>>,
+    ) {
         let (after, right) = run(state, input);
         if answer.is_none_or(|answer| *answer == right) {
             next.push(after);

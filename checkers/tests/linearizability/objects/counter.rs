@@ -43,11 +43,20 @@ impl Drawn for CounterObject {
 
     fn input(random: &mut Random, key: Bytes) -> Input {
         let amount = random.pick(&[1, 2, -1]);
-        Input { key, action: random.pick(&[None, Some(())]).map_or(Action::Read, |()| Action::Add { amount }) }
+        Input {
+            key,
+            action: random
+                .pick(&[None, Some(())])
+                .map_or(Action::Read, |()| Action::Add { amount }),
+        }
     }
 
     fn answer(random: &mut Random, state: &i64, input: &Input) -> Output {
-        if input.action != Action::Read && random.below(2) == 0 { Output::Done } else { Output::Sum(after(*state, input)) }
+        if input.action != Action::Read && random.below(2) == 0 {
+            Output::Done
+        } else {
+            Output::Sum(after(*state, input))
+        }
     }
 
     fn any_answer(random: &mut Random, _: &Input) -> Output {

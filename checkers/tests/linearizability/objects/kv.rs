@@ -1,4 +1,5 @@
-//! A key-value pair as a number: the bytes of the value after a leading 1, so that absent and empty differ.
+//! A key-value pair as a number: the bytes of the value after a leading 1, so that absent and empty
+//! differ.
 
 use super::{Drawn, Object, place};
 use crate::linearizability::generate::{Random, bytes};
@@ -74,7 +75,9 @@ impl Drawn for KvObject {
 
     fn any_answer(random: &mut Random, input: &Input) -> Output {
         match input {
-            Input::Get { .. } => Output::Value(random.pick(&[None, Some("a"), Some("b"), Some("ab")]).map(bytes)),
+            Input::Get { .. } => {
+                Output::Value(random.pick(&[None, Some("a"), Some("b"), Some("ab")]).map(bytes))
+            }
             Input::Put { .. } | Input::Append { .. } => Output::Done,
             Input::Cas { .. } | Input::Delete { .. } => Output::Changed(random.below(2) == 0),
         }

@@ -1,6 +1,7 @@
 //! The objects that the twin executes: a second, plain implementation of each model's object.
 //!
-//! The objects share only the types of operations with the models. Not here: the twin's search for an order (`twin`).
+//! The objects share only the types of operations with the models. Not here: the twin's search for
+//! an order (`twin`).
 
 mod append_list;
 mod cas_register;
@@ -44,7 +45,12 @@ pub trait Object {
     fn key(input: &Self::Input) -> usize;
 
     /// Adds every state that is possible after this answer, or after any answer if there is none.
-    fn execute(state: &Self::State, input: &Self::Input, answer: Option<&Self::Output>, next: &mut Vec<Self::State>);
+    fn execute(
+        state: &Self::State,
+        input: &Self::Input,
+        answer: Option<&Self::Output>,
+        next: &mut Vec<Self::State>,
+    );
 }
 
 /// An object for which random histories can be drawn.
@@ -58,9 +64,14 @@ pub trait Drawn: Object {
     /// Any operation on this key.
     fn input(random: &mut Random, key: Bytes) -> Self::Input;
 
-    /// An operation that puts in at most this letter, for histories without repeated values. `style` is the same for all
-    /// operations of a history.
-    fn input_with(random: &mut Random, key: Bytes, _letter: &'static str, _style: u64) -> Self::Input {
+    /// An operation that puts in at most this letter, for histories without repeated values.
+    /// `style` is the same for all operations of a history.
+    fn input_with(
+        random: &mut Random,
+        key: Bytes,
+        _letter: &'static str,
+        _style: u64,
+    ) -> Self::Input {
         Self::input(random, key)
     }
 
@@ -76,8 +87,9 @@ pub fn place(key: &Bytes) -> usize {
     usize::from(key.as_ref() == KEYS[1].as_bytes())
 }
 
-/// A history of 2 to `max` operations on both keys. First an order is drawn, then the answers that clients would have seen. In
-/// two of three histories, some answers are then changed. Up to seven operations may all overlap; with more, at most four do.
+/// A history of 2 to `max` operations on both keys. First an order is drawn, then the answers that
+/// clients would have seen. In two of three histories, some answers are then changed. Up to seven
+/// operations may all overlap; with more, at most four do.
 pub fn draw<O: Drawn>(random: &mut Random, max: u64) -> Vec<OpOf<O>> {
     draw_by::<O>(random, max, &|random, _, key| O::input(random, key))
 }
@@ -92,12 +104,17 @@ pub fn draw_unique<O: Drawn>(random: &mut Random, max: u64) -> Vec<OpOf<O>> {
     draw_by::<O>(random, max, &|random, id, key| O::input_with(random, key, letter(id), style))
 }
 
-fn draw_by<O: Drawn>(random: &mut Random, max: u64, input: &dyn Fn(&mut Random, u64, Bytes) -> O::Input) -> Vec<OpOf<O>> {
+fn draw_by<O: Drawn>(
+    random: &mut Random,
+    max: u64,
+    input: &dyn Fn(&mut Random, u64, Bytes) -> O::Input,
+) -> Vec<OpOf<O>> {
     let count = 2 + random.below(max - 1);
     let clients = if count <= 7 { 7 } else { 4 };
     let span = random.pick(&[3, 2 * count, 4 * count]);
     let mut free_at = [0; 7];
-    // Each operation is inserted at its place, because a sort would be compiled again for each object.
+    // Each operation is inserted at its place, because a sort would be compiled again for each
+    // object.
     let mut drawn: Vec<(u64, OpOf<O>)> = Vec::new();
     for id in 0..count {
         let one = draw_one::<O>(random, id, span, &mut free_at[index(id % clients)], input);
@@ -132,8 +149,8 @@ fn index(number: u64) -> usize {
     usize::try_from(number).expect("an index fits")
 }
 
-/// An operation of a client that is free from this moment, and the time at which it takes effect; `u64::MAX` if it never does.
-/// The answer is added later.
+/// An operation of a client that is free from this moment, and the time at which it takes effect;
+/// `u64::MAX` if it never does. The answer is added later.
 fn draw_one<O: Drawn>(
     random: &mut Random,
     id: u64,

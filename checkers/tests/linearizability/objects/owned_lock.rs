@@ -1,4 +1,5 @@
-//! A lock that knows its holder. Its tokens are numbers. If an answer does not contain the token, every possible one is tried.
+//! A lock that knows its holder. Its tokens are numbers. If an answer does not contain the token,
+//! every possible one is tried.
 
 use super::lock::TOLD;
 use super::{Drawn, Object, place};
@@ -9,7 +10,8 @@ use squall_checkers::model::owned_lock::{Action, Input, Output, OwnedLock};
 /// The holder may acquire the lock up to `HOLDS` times.
 pub struct OwnedLockObject<const HOLDS: u64>;
 
-/// The holder (the first byte of its name), the number of its holds and its token; then the least token that can come next.
+/// The holder (the first byte of its name), the number of its holds and its token; then the least
+/// token that can come next.
 type State = (Option<(u8, u64, u64)>, u64);
 
 impl<const HOLDS: u64> Object for OwnedLockObject<HOLDS> {
@@ -21,7 +23,12 @@ impl<const HOLDS: u64> Object for OwnedLockObject<HOLDS> {
         place(&input.key)
     }
 
-    fn execute(&(holder, least): &State, input: &Input, answer: Option<&Output>, next: &mut Vec<State>) {
+    fn execute(
+        &(holder, least): &State,
+        input: &Input,
+        answer: Option<&Output>,
+        next: &mut Vec<State>,
+    ) {
         let owner = input.owner[0];
         match (input.action, holder) {
             (Action::Acquire, None) => {
@@ -40,12 +47,18 @@ impl<const HOLDS: u64> Object for OwnedLockObject<HOLDS> {
                     next.push((Some((owner, holds + 1, token)), least));
                 }
             }
-            (Action::Acquire, Some(_)) if answer.is_none_or(|answer| *answer == Output::Busy) => next.push((holder, least)),
+            (Action::Acquire, Some(_)) if answer.is_none_or(|answer| *answer == Output::Busy) => {
+                next.push((holder, least))
+            }
             (Action::Release, Some((holder, holds, token))) if holder == owner => {
                 let fits = answer.is_none_or(|answer| *answer == Output::Released);
-                next.extend(fits.then_some(((holds > 1).then_some((owner, holds - 1, token)), least)));
+                next.extend(
+                    fits.then_some(((holds > 1).then_some((owner, holds - 1, token)), least)),
+                );
             }
-            (Action::Release, _) if answer.is_none_or(|answer| *answer == Output::NotHeld) => next.push((holder, least)),
+            (Action::Release, _) if answer.is_none_or(|answer| *answer == Output::NotHeld) => {
+                next.push((holder, least))
+            }
             _ => {}
         }
     }
@@ -64,8 +77,9 @@ impl<const HOLDS: u64> Drawn for OwnedLockObject<HOLDS> {
     }
 
     fn answer(random: &mut Random, &(holder, least): &State, input: &Input) -> Output {
-        let told =
-            |random: &mut Random, token: u64| Output::Acquired(random.pick(&[None, Some(token)]).filter(|token| *token < TOLD));
+        let told = |random: &mut Random, token: u64| {
+            Output::Acquired(random.pick(&[None, Some(token)]).filter(|token| *token < TOLD))
+        };
         let mine = holder.filter(|(owner, ..)| *owner == input.owner[0]);
         match (input.action, mine) {
             (Action::Acquire, None) if holder.is_some() => Output::Busy,

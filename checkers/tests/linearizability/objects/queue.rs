@@ -11,7 +11,10 @@ fn run(state: u64, input: &Input) -> (u64, Output) {
     match &input.action {
         Action::Enqueue { value } => (state | digit(value) << (4 * length(state)), Output::Done),
         Action::Dequeue if state == 0 => (0, Output::Dequeued(None)),
-        Action::Dequeue => (state >> 4, Output::Dequeued(Some(Bytes::from(vec![b'a' - 1 + state.to_le_bytes()[0] % 16])))),
+        Action::Dequeue => (
+            state >> 4,
+            Output::Dequeued(Some(Bytes::from(vec![b'a' - 1 + state.to_le_bytes()[0] % 16]))),
+        ),
     }
 }
 
@@ -50,14 +53,26 @@ impl Drawn for QueueObject {
 
     fn input(random: &mut Random, key: Bytes) -> Input {
         let value = bytes(random.pick(&["a", "b", "c"]));
-        Input { key, action: random.pick(&[None, Some(())]).map_or(Action::Dequeue, |()| Action::Enqueue { value }) }
+        Input {
+            key,
+            action: random
+                .pick(&[None, Some(())])
+                .map_or(Action::Dequeue, |()| Action::Enqueue { value }),
+        }
     }
 
     /// In one of four histories, the queue is usually almost empty.
     fn input_with(random: &mut Random, key: Bytes, letter: &'static str, style: u64) -> Input {
         let enqueues = if style.is_multiple_of(4) { 2 } else { 3 };
         let value = bytes(letter);
-        Input { key, action: if random.below(5) < enqueues { Action::Enqueue { value } } else { Action::Dequeue } }
+        Input {
+            key,
+            action: if random.below(5) < enqueues {
+                Action::Enqueue { value }
+            } else {
+                Action::Dequeue
+            },
+        }
     }
 
     fn answer(_: &mut Random, state: &u64, input: &Input) -> Output {
@@ -66,7 +81,9 @@ impl Drawn for QueueObject {
 
     fn any_answer(random: &mut Random, input: &Input) -> Output {
         match input.action {
-            Action::Dequeue => Output::Dequeued(random.pick(&[None, Some("a"), Some("b"), Some("c"), Some("d")]).map(bytes)),
+            Action::Dequeue => Output::Dequeued(
+                random.pick(&[None, Some("a"), Some("b"), Some("c"), Some("d")]).map(bytes),
+            ),
             Action::Enqueue { .. } => Output::Done,
         }
     }

@@ -18,7 +18,12 @@ impl Object for RegisterObject {
         place(&input.key)
     }
 
-    fn execute(state: &Option<Bytes>, input: &Input, answer: Option<&Output>, next: &mut Vec<Option<Bytes>>) {
+    fn execute(
+        state: &Option<Bytes>,
+        input: &Input,
+        answer: Option<&Output>,
+        next: &mut Vec<Option<Bytes>>,
+    ) {
         let (after, right) = match &input.action {
             Action::Read => (state.clone(), Output::Value(state.clone())),
             Action::Write { value } => (Some(value.clone()), Output::Done),
@@ -37,7 +42,11 @@ impl Drawn for RegisterObject {
     }
 
     fn input(random: &mut Random, key: Bytes) -> Input {
-        let action = if random.below(2) == 0 { Action::Read } else { Action::Write { value: bytes(random.pick(&VALUES)) } };
+        let action = if random.below(2) == 0 {
+            Action::Read
+        } else {
+            Action::Write { value: bytes(random.pick(&VALUES)) }
+        };
         Input { key, action }
     }
 

@@ -16,7 +16,14 @@ fn index(element: &Bytes) -> usize {
 }
 
 fn all(state: State) -> Output {
-    Output::Elements(ELEMENTS.iter().zip(state).filter(|(_, is_there)| *is_there).map(|(element, _)| bytes(element)).collect())
+    Output::Elements(
+        ELEMENTS
+            .iter()
+            .zip(state)
+            .filter(|(_, is_there)| *is_there)
+            .map(|(element, _)| bytes(element))
+            .collect(),
+    )
 }
 
 /// The state after the operation, and all correct answers.
@@ -72,8 +79,8 @@ impl Drawn for SetObject {
         Input { key, action }
     }
 
-    /// Every second operation adds its own element. In half of the histories nothing is removed; in the others, reads of the
-    /// whole set are rare.
+    /// Every second operation adds its own element. In half of the histories nothing is removed; in
+    /// the others, reads of the whole set are rare.
     fn input_with(random: &mut Random, key: Bytes, letter: &'static str, style: u64) -> Input {
         let place = LETTERS.iter().position(|known| *known == letter).expect("it is a letter");
         let element = bytes(ELEMENTS[place / 2]);

@@ -15,7 +15,9 @@ fn one(value: &[u8]) -> u64 {
 
 /// The letters in the queue, each once.
 fn letters(state: u64) -> impl Iterator<Item = Bytes> {
-    (b'a'..=b'o').filter(move |letter| state & (15 * one(&[*letter])) != 0).map(|letter| Bytes::from(vec![letter]))
+    (b'a'..=b'o')
+        .filter(move |letter| state & (15 * one(&[*letter])) != 0)
+        .map(|letter| Bytes::from(vec![letter]))
 }
 
 impl Object for UnorderedQueueObject {
@@ -31,8 +33,12 @@ impl Object for UnorderedQueueObject {
         match (&input.action, answer) {
             (Action::Enqueue { value }, None | Some(Output::Done)) => next.push(state + one(value)),
             (Action::Dequeue, None | Some(Output::Dequeued(None))) if *state == 0 => next.push(0),
-            (Action::Dequeue, None) => next.extend(letters(*state).map(|letter| state - one(&letter))),
-            (Action::Dequeue, Some(Output::Dequeued(Some(value)))) if letters(*state).any(|letter| letter == value) => {
+            (Action::Dequeue, None) => {
+                next.extend(letters(*state).map(|letter| state - one(&letter)))
+            }
+            (Action::Dequeue, Some(Output::Dequeued(Some(value))))
+                if letters(*state).any(|letter| letter == value) =>
+            {
                 next.push(state - one(value));
             }
             _ => {}

@@ -1,4 +1,5 @@
-//! The findings in raft-rs, with raft-rs alone. A test passes if the release behaves as `sim/docs/findings.md` says.
+//! The findings in raft-rs, with raft-rs alone. A test passes if the release behaves as
+//! `sim/docs/findings.md` says.
 
 use protobuf::Message as _;
 use raft::prelude::*;
@@ -14,7 +15,10 @@ struct Cluster {
 impl Cluster {
     fn new(voters: u64, config: impl Fn(u64) -> Config) -> Self {
         let logger = slog::Logger::root(slog::Discard, slog::o!());
-        let node = |id| RawNode::new(&config(id), MemStorage::new_with_conf_state((1..=voters, [])), &logger).unwrap();
+        let node = |id| {
+            RawNode::new(&config(id), MemStorage::new_with_conf_state((1..=voters, [])), &logger)
+                .unwrap()
+        };
         Self { nodes: (1..=voters).map(node).collect(), reads: Vec::new() }
     }
 
@@ -37,13 +41,17 @@ impl Cluster {
             let mut ready = node.ready();
             write(node, &ready);
             self.reads.extend(ready.take_read_states());
-            let (messages, committed) =
-                ([ready.take_messages(), ready.take_persisted_messages()], ready.take_committed_entries());
+            let (messages, committed) = (
+                [ready.take_messages(), ready.take_persisted_messages()],
+                ready.take_committed_entries(),
+            );
             let mut light = node.advance_append(ready);
             for entry in committed.into_iter().chain(light.take_committed_entries()) {
                 node.store().wl().mut_hard_state().commit = entry.index;
                 if entry.entry_type == EntryType::EntryConfChange {
-                    let members = node.apply_conf_change(&ConfChange::parse_from_bytes(&entry.data).unwrap()).unwrap();
+                    let members = node
+                        .apply_conf_change(&ConfChange::parse_from_bytes(&entry.data).unwrap())
+                        .unwrap();
                     node.store().wl().set_conf_state(members);
                 }
             }
@@ -58,8 +66,12 @@ impl Cluster {
     fn deliver(&mut self, message: Message) {
         let Some(node) = self.nodes.get_mut(message.to as usize - 1) else { return };
         // `MemStorage` would make up a snapshot of entries that are not committed.
-        let requests = node.raft.prs().iter().map(|(_, follower)| follower.pending_request_snapshot);
-        if requests.chain([message.request_snapshot]).any(|index| index > node.raft.raft_log.committed) {
+        let requests =
+            node.raft.prs().iter().map(|(_, follower)| follower.pending_request_snapshot);
+        if requests
+            .chain([message.request_snapshot])
+            .any(|index| index > node.raft.raft_log.committed)
+        {
             node.store().wl().trigger_snap_unavailable();
         }
         let _ = node.step(message);
@@ -71,7 +83,12 @@ impl Cluster {
     }
 
     fn change(&mut self, change_type: ConfChangeType, node_id: u64) {
-        self.node(1).propose_conf_change(Vec::new(), ConfChange { change_type, node_id, ..Default::default() }).unwrap();
+        self.node(1)
+            .propose_conf_change(
+                Vec::new(),
+                ConfChange { change_type, node_id, ..Default::default() },
+            )
+            .unwrap();
     }
 
     fn tick(&mut self, ticks: u64) {
@@ -92,8 +109,13 @@ fn write(node: &RawNode<MemStorage>, ready: &Ready) {
 }
 
 fn panics_with<T>(words: &str, step: impl FnOnce() -> T) {
-    let panic = std::panic::catch_unwind(std::panic::AssertUnwindSafe(step)).err().expect("a panic");
-    let said = panic.downcast_ref::<&str>().copied().or(panic.downcast_ref::<String>().map(String::as_str)).unwrap();
+    let panic =
+        std::panic::catch_unwind(std::panic::AssertUnwindSafe(step)).err().expect("a panic");
+    let said = panic
+        .downcast_ref::<&str>()
+        .copied()
+        .or(panic.downcast_ref::<String>().map(String::as_str))
+        .unwrap();
     assert!(said.contains(words), "{said}");
 }
 
@@ -120,7 +142,9 @@ fn r2_an_election_timeout_panics_while_a_snapshot_is_being_applied() {
     cluster.node(1).ping();
     let snapshot = cluster.settle(|message| message.msg_type == MessageType::MsgSnapshot).remove(0);
     cluster.deliver(snapshot);
-    panics_with("unexpected error getting unapplied entries", || time_out_while_writing(cluster.node(3)));
+    panics_with("unexpected error getting unapplied entries", || {
+        time_out_while_writing(cluster.node(3))
+    });
 }
 
 #[test]
@@ -145,7 +169,10 @@ fn r3_a_candidate_with_a_lower_term_gets_no_answer() {
     let mut cluster = Cluster::led(2, |id| Config { check_quorum: true, ..Config::new(id) });
     cluster.node(1).raft.become_follower(9, 0);
     cluster.node(2).campaign().unwrap();
-    assert_eq!((cluster.settle(|message| message.from == 1).len(), cluster.node(2).raft.term), (0, 2));
+    assert_eq!(
+        (cluster.settle(|message| message.from == 1).len(), cluster.node(2).raft.term),
+        (0, 2)
+    );
 }
 
 #[test]
@@ -166,7 +193,10 @@ fn r4_late_copies_of_two_messages_let_a_former_leader_confirm_a_stale_read() {
     cluster.node(1).read_index(b"second".to_vec());
     copies.into_iter().for_each(|copy| cluster.deliver(copy));
     cluster.settle(is_cut);
-    assert_eq!(cluster.reads.last(), Some(&ReadState { index: 1, request_ctx: b"second".to_vec() }));
+    assert_eq!(
+        cluster.reads.last(),
+        Some(&ReadState { index: 1, request_ctx: b"second".to_vec() })
+    );
 }
 
 #[test]
@@ -174,7 +204,9 @@ fn r5_a_leader_that_has_removed_itself_panics_at_the_next_commit() {
     let mut cluster = Cluster::led(3, Config::new);
     cluster.change(ConfChangeType::RemoveNode, 1);
     let held = cluster.propose(1, |message| message.to == 1 && message.index == 3);
-    panics_with("called `Option::unwrap()` on a `None` value", || held.into_iter().for_each(|message| cluster.deliver(message)));
+    panics_with("called `Option::unwrap()` on a `None` value", || {
+        held.into_iter().for_each(|message| cluster.deliver(message))
+    });
 }
 
 #[test]
@@ -212,29 +244,44 @@ fn r8_nothing_commits_if_a_needed_voter_requests_a_snapshot_of_an_uncommitted_en
     cluster.node(2).request_snapshot().unwrap();
     cluster.tick(10_000);
     let leader = &cluster.node(1).raft;
-    assert_eq!((leader.state, leader.raft_log.committed, leader.raft_log.last_index()), (StateRole::Leader, 1, 2));
+    assert_eq!(
+        (leader.state, leader.raft_log.committed, leader.raft_log.last_index()),
+        (StateRole::Leader, 1, 2)
+    );
 }
 
 #[test]
 fn r9_nobody_is_elected_if_the_voter_with_the_higher_priority_has_an_older_log_of_equal_length() {
     for priority in [0, 1] {
-        let mut cluster = Cluster::led(3, |id| Config { priority: if id == 1 { priority } else { 0 }, ..Config::new(id) });
+        let mut cluster = Cluster::led(3, |id| Config {
+            priority: if id == 1 { priority } else { 0 },
+            ..Config::new(id)
+        });
         cluster.propose(1, |_| true);
         cluster.node(3).campaign().unwrap();
         cluster.settle(|message| message.to == 1);
         // The leader of term 2 is gone for good.
         cluster.nodes.pop();
         cluster.tick(10_000);
-        assert_eq!(cluster.nodes.iter().any(|node| node.raft.state == StateRole::Leader), priority == 0);
+        assert_eq!(
+            cluster.nodes.iter().any(|node| node.raft.state == StateRole::Leader),
+            priority == 0
+        );
     }
 }
 
 #[test]
-fn r10_the_only_voter_sends_entries_before_its_term_is_durable_and_its_learner_commits_a_lost_one() {
+fn r10_the_only_voter_sends_entries_before_its_term_is_durable_and_its_learner_commits_a_lost_one()
+{
     let logger = slog::Logger::root(slog::Discard, slog::o!());
-    let node = |id| RawNode::new(&Config::new(id), MemStorage::new_with_conf_state(([1], [2])), &logger).unwrap();
-    let (mut crashing, mut cluster) = (node(1), Cluster { nodes: vec![node(1), node(2)], reads: Vec::new() });
-    // No write of this process becomes durable. It sends only the messages that need not wait for one.
+    let node = |id| {
+        RawNode::new(&Config::new(id), MemStorage::new_with_conf_state(([1], [2])), &logger)
+            .unwrap()
+    };
+    let (mut crashing, mut cluster) =
+        (node(1), Cluster { nodes: vec![node(1), node(2)], reads: Vec::new() });
+    // No write of this process becomes durable. It sends only the messages that need not wait for
+    // one.
     crashing.campaign().unwrap();
     crashing.propose(Vec::new(), vec![9]).unwrap();
     while crashing.has_ready() {
@@ -246,7 +293,9 @@ fn r10_the_only_voter_sends_entries_before_its_term_is_durable_and_its_learner_c
     }
     cluster.node(1).campaign().unwrap();
     cluster.propose(1, |_| false);
-    let second = |node: &RawNode<MemStorage>| (node.raft.raft_log.committed, node.raft.raft_log.all_entries()[1].data[0]);
+    let second = |node: &RawNode<MemStorage>| {
+        (node.raft.raft_log.committed, node.raft.raft_log.all_entries()[1].data[0])
+    };
     assert_eq!(Vec::from_iter(cluster.nodes.iter().map(second)), [(2, 1), (2, 9)]);
 }
 
@@ -282,7 +331,13 @@ fn r13_the_last_voter_never_learns_that_the_other_one_is_removed_if_its_term_is_
         cluster.change(ConfChangeType::RemoveNode, 1);
         cluster.propose(1, |message| message.to == 2 && (message.commit > 1 || message.index > 1));
         if has_higher_term {
-            cluster.deliver(Message { msg_type: MessageType::MsgTimeoutNow, from: 1, to: 2, term: 1, ..Default::default() });
+            cluster.deliver(Message {
+                msg_type: MessageType::MsgTimeoutNow,
+                from: 1,
+                to: 2,
+                term: 1,
+                ..Default::default()
+            });
             cluster.settle(|_| true);
         }
         cluster.node(1).raft.become_follower(1, raft::INVALID_ID);

@@ -1,6 +1,8 @@
-//! openraft as a [`Protocol`]. Each input of a node begins or wakes a task, and then all tasks run until they wait.
+//! openraft as a [`Protocol`]. Each input of a node begins or wakes a task, and then all tasks run
+//! until they wait.
 //!
-//! `runtime` gives openraft its tasks, time and chance, `network` its calls, and `storage` its log and its state machine.
+//! `runtime` gives openraft its tasks, time and chance, `network` its calls, and `storage` its log
+//! and its state machine.
 
 mod network;
 mod runtime;
@@ -22,7 +24,9 @@ use squall_sim::protocol::{Answer, Ids, Io, Order, Protocol, Request};
 use self::network::{Body, Calls, Letter};
 use self::storage::Storage;
 
-openraft::declare_raft_types!(pub Types: D = Request, R = Answer, Node = EmptyNode, AsyncRuntime = runtime::Runtime);
+openraft::declare_raft_types!(
+    pub Types: D = Request, R = Answer, Node = EmptyNode, AsyncRuntime = runtime::Runtime
+);
 
 type Raft = openraft::Raft<Types>;
 
@@ -52,7 +56,8 @@ pub fn encoded(value: &impl serde::Serialize) -> Vec<u8> {
 }
 
 fn size(value: &impl serde::Serialize) -> u64 {
-    postcard::serialize_with_flavor(value, postcard::ser_flavors::Size::default()).expect("a plain value") as u64
+    postcard::serialize_with_flavor(value, postcard::ser_flavors::Size::default())
+        .expect("a plain value") as u64
 }
 
 pub fn decoded<T: serde::de::DeserializeOwned>(bytes: &[u8]) -> T {
@@ -79,13 +84,25 @@ impl Protocol for Node {
     ];
 
     fn start(records: Vec<Bytes>, io: &mut Io<'_, Self>) -> Self {
-        let node = Self { raft: Rc::default(), storage: Storage::default(), calls: Calls::default(), tasks: Tasks::new(io) };
+        let node = Self {
+            raft: Rc::default(),
+            storage: Storage::default(),
+            calls: Calls::default(),
+            tasks: Tasks::new(io),
+        };
         node.recover(&records, io);
-        let new = Raft::new(io.me(), config(io).into(), node.calls.clone(), node.storage.clone(), node.storage.clone());
+        let new = Raft::new(
+            io.me(),
+            config(io).into(),
+            node.calls.clone(),
+            node.storage.clone(),
+            node.storage.clone(),
+        );
         let (cell, voters) = (Rc::clone(&node.raft), BTreeSet::from_iter(io.ids().iter().copied()));
         node.tasks.spawn(async move {
             match new.await {
-                // Each node may be given the first members. One that has a log or a vote refuses them.
+                // Each node may be given the first members. One that has a log or a vote refuses
+                // them.
                 Ok(raft) => _ = cell.get_or_init(|| raft).initialize(voters).await,
                 Err(error) => self::io(|io| io.fail(format_args!("it does not start: {error}"))),
             }
@@ -99,7 +116,9 @@ impl Protocol for Node {
         let (id, calls, storage) = (request.id, self.calls.clone(), self.storage.clone());
         self.tasks.spawn(async move {
             let answer = if request.operation.is_read() {
-                await_read(&raft, &calls).await.map(|()| storage.state.borrow_mut().replica.apply(&request))
+                await_read(&raft, &calls)
+                    .await
+                    .map(|()| storage.state.borrow_mut().replica.apply(&request))
             } else {
                 raft.client_write(request).await.ok().map(|written| written.data)
             };
@@ -130,7 +149,13 @@ impl Protocol for Node {
     }
 
     fn written(&mut self, _: Bytes, io: &mut Io<'_, Self>) {
-        let _ = self.storage.unwritten.borrow_mut().pop_front().expect("a sender for each record").send(());
+        let _ = self
+            .storage
+            .unwritten
+            .borrow_mut()
+            .pop_front()
+            .expect("a sender for each record")
+            .send(());
         self.run(io);
     }
 
@@ -141,14 +166,20 @@ impl Protocol for Node {
             Order::Campaign if !leads || may_trigger("leaders campaign", io) => {
                 self.tasks.spawn(async move { _ = raft.trigger().elect().await })
             }
-            Order::Snapshot if *AVOIDS_KNOWN => self.tasks.spawn(async move { _ = raft.trigger().snapshot().await }),
+            Order::Snapshot if *AVOIDS_KNOWN => {
+                self.tasks.spawn(async move { _ = raft.trigger().snapshot().await })
+            }
             Order::Snapshot => self.tasks.spawn(async move {
                 let applied = raft.metrics().borrow().last_applied.map_or(0, |id| id.index);
-                let _ = raft.trigger().purge_log(applied).await.and(raft.trigger().snapshot().await);
+                let _ =
+                    raft.trigger().purge_log(applied).await.and(raft.trigger().snapshot().await);
             }),
             Order::HandOver(to) if leads => io.send(to, Letter(0, Body::TakeOver)),
-            Order::Members { voters, learners, .. } if leads && (voters.contains(&io.me()) || !*AVOIDS_KNOWN) => {
-                self.tasks.spawn(async move { _ = change_members(&raft, &voters, &learners).await });
+            Order::Members { voters, learners, .. }
+                if leads && (voters.contains(&io.me()) || !*AVOIDS_KNOWN) =>
+            {
+                self.tasks
+                    .spawn(async move { _ = change_members(&raft, &voters, &learners).await });
             }
             _ => return false,
         }
@@ -169,13 +200,17 @@ impl Node {
     fn recover(&self, records: &[Bytes], io: &mut Io<'_, Self>) {
         let state = &mut *self.storage.state.borrow_mut();
         records.iter().for_each(|bytes| state.take(decoded(bytes)));
-        let (term, last) = (state::term(state.vote.unwrap_or_default().leader_id, io), state::entry(state.last(), io));
+        let (term, last) = (
+            state::term(state.vote.unwrap_or_default().leader_id, io),
+            state::entry(state.last(), io),
+        );
         io.raft().recovered(term, last.0, last.1);
         state.report_restored(state.applied, io);
         io.raft().committed(state.committed.map_or(0, |id| id.index));
     }
 
-    /// Runs the tasks, and reports what only the metrics show: a fatal error, and a new role with the same vote.
+    /// Runs the tasks, and reports what only the metrics show: a fatal error, and a new role with
+    /// the same vote.
     fn run(&self, io: &mut Io<'_, Self>) {
         self.tasks.run(io);
         let Some(metrics) = self.raft.get().map(Raft::metrics) else { return };
@@ -183,7 +218,10 @@ impl Node {
         if let Err(error) = &metrics.running_state {
             io.fail(error);
         } else if Some(metrics.vote) == state.vote {
-            state.report_role(matches!(metrics.state, ServerState::Leader | ServerState::Candidate), io);
+            state.report_role(
+                matches!(metrics.state, ServerState::Leader | ServerState::Candidate),
+                io,
+            );
         }
     }
 }
@@ -192,7 +230,8 @@ fn config(io: &Io<'_, Node>) -> Config {
     // The defaults come from a parser of arguments, which is slow.
     static DEFAULTS: LazyLock<Config> = LazyLock::new(Config::default);
     let (settings, ms) = (io.settings(), |ns: u64| ns.div_ceil(1_000_000));
-    // The heartbeat interval is also the timeout of an append, so it must be well above a round trip.
+    // The heartbeat interval is also the timeout of an append, so it must be well above a round
+    // trip.
     let heartbeat_interval = ms(settings.heartbeat.0).max(2 * io.round_trip().as_millis() as u64);
     let election_timeout_min = ms(settings.election_timeout.low.0).max(2 * heartbeat_interval);
     let config = Config {
@@ -214,9 +253,14 @@ fn config(io: &Io<'_, Node>) -> Config {
 
 /// Waits until a read of the state machine is linearizable. `None` if another node must be asked.
 async fn await_read(raft: &Raft, calls: &Calls) -> Option<()> {
-    let other = raft.current_leader().await.filter(|leader| io(|io| *leader != io.me() && io.settings().follower_reads));
+    let other = raft
+        .current_leader()
+        .await
+        .filter(|leader| io(|io| *leader != io.me() && io.settings().follower_reads));
     let Some(leader) = other else { return raft.ensure_linearizable().await.ok().map(drop) };
-    let Body::ReadIndex(index @ Some(_)) = calls.call(leader, Body::RequestReadIndex).await else { return None };
+    let Body::ReadIndex(index @ Some(_)) = calls.call(leader, Body::RequestReadIndex).await else {
+        return None;
+    };
     raft.wait(None).applied_index_at_least(index, "a read").await.ok().map(drop)
 }
 
@@ -237,15 +281,26 @@ async fn change_members(raft: &Raft, voters: &[u64], learners: &[u64]) -> Option
 
 impl fmt::Debug for Node {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Some(metrics) = self.raft.get().map(|raft| raft.metrics().borrow().clone()) else { return f.write_str("starting") };
-        let (last, applied) = (self.storage.state.borrow().last().summary(), metrics.last_applied.summary());
-        write!(f, "{:?} {}, vote {}, log to {last}, applied {applied}", metrics.state, metrics.id, metrics.vote)?;
+        let Some(metrics) = self.raft.get().map(|raft| raft.metrics().borrow().clone()) else {
+            return f.write_str("starting");
+        };
+        let (last, applied) =
+            (self.storage.state.borrow().last().summary(), metrics.last_applied.summary());
+        write!(
+            f,
+            "{:?} {}, vote {}, log to {last}, applied {applied}",
+            metrics.state, metrics.id, metrics.vote
+        )?;
         write!(
             f,
             ", purged {}, voters {:?}",
             metrics.purged.summary(),
             metrics.membership_config.membership().get_joint_config()
         )?;
-        metrics.replication.iter().flatten().try_for_each(|(id, matched)| write!(f, "; {id} has {}", matched.summary()))
+        metrics
+            .replication
+            .iter()
+            .flatten()
+            .try_for_each(|(id, matched)| write!(f, "; {id} has {}", matched.summary()))
     }
 }

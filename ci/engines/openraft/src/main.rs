@@ -6,5 +6,8 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 fn main() -> std::process::ExitCode {
     let mut bundled = squall_sim::scenario::bundled();
     bundled.retain(|source| !source.name.starts_with("handles/"));
-    squall_sim::protocol::main::<storm_openraft::Node>("openraft", &Vec::from_iter(bundled.iter().map(|source| &*source.name)))
+    squall_sim::protocol::main::<storm_openraft::Node>(
+        "openraft",
+        &Vec::from_iter(bundled.iter().map(|source| &*source.name)),
+    )
 }

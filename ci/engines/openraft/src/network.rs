@@ -1,16 +1,23 @@
-//! Calls between nodes, as pairs of messages. A call takes its first answer. Its request may be carried out late, or twice.
+//! Calls between nodes, as pairs of messages. A call takes its first answer. Its request may be
+//! carried out late, or twice.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::rc::Rc;
 
-use openraft::error::{InstallSnapshotError, PayloadTooLarge, RPCError, RaftError, RemoteError, Unreachable};
+use openraft::error::{
+    InstallSnapshotError, PayloadTooLarge, RPCError, RaftError, RemoteError, Unreachable,
+};
 use openraft::network::RPCOption;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, InstallSnapshotResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, InstallSnapshotResponse,
+    VoteRequest, VoteResponse,
 };
-use openraft::{AnyError, AsyncRuntime, EmptyNode, LogIdOptionExt, MessageSummary, RaftNetwork, RaftNetworkFactory};
+use openraft::{
+    AnyError, AsyncRuntime, EmptyNode, LogIdOptionExt, MessageSummary, RaftNetwork,
+    RaftNetworkFactory,
+};
 use serde::Serialize;
 use tokio::sync::oneshot;
 
@@ -29,8 +36,8 @@ pub enum Body {
     Vote(VoteResponse<u64>),
     Snapshot(InstallSnapshotRequest<Types>),
     SnapshotAck(Result<openraft::Vote<u64>, InstallSnapshotError>),
-    /// openraft 0.9 leaves reads at followers and leadership transfers to the application, which needs the following messages for
-    /// them.
+    /// openraft 0.9 leaves reads at followers and leadership transfers to the application, which
+    /// needs the following messages for them.
     RequestReadIndex,
     ReadIndex(Option<u64>),
     TakeOver,
@@ -56,16 +63,24 @@ impl Body {
     /// Carries a request out, and returns its answer if it has one.
     pub async fn serve(self, raft: Raft) -> Option<Self> {
         Some(match self {
-            Self::Append(request) => Self::Appended(raft.append_entries(request).await.ok()?.into()),
+            Self::Append(request) => {
+                Self::Appended(raft.append_entries(request).await.ok()?.into())
+            }
             Self::RequestVote(request) => Self::Vote(raft.vote(request).await.ok()?),
-            Self::Snapshot(request) => Self::SnapshotAck(match raft.install_snapshot(request).await {
-                Ok(answer) => Ok(answer.vote),
-                Err(error) => Err(error.into_api_error()?),
-            }),
-            Self::RequestReadIndex => Self::ReadIndex(raft.get_read_log_id().await.ok().and_then(|(read, _)| read.index())),
+            Self::Snapshot(request) => {
+                Self::SnapshotAck(match raft.install_snapshot(request).await {
+                    Ok(answer) => Ok(answer.vote),
+                    Err(error) => Err(error.into_api_error()?),
+                })
+            }
+            Self::RequestReadIndex => Self::ReadIndex(
+                raft.get_read_log_id().await.ok().and_then(|(read, _)| read.index()),
+            ),
             Self::TakeOver if raft.metrics().borrow().state.is_leader() => return None,
             Self::TakeOver => return raft.trigger().elect().await.ok().and(None),
-            Self::Appended(_) | Self::Vote(_) | Self::SnapshotAck(_) | Self::ReadIndex(_) => return None,
+            Self::Appended(_) | Self::Vote(_) | Self::SnapshotAck(_) | Self::ReadIndex(_) => {
+                return None;
+            }
         })
     }
 }
@@ -75,14 +90,24 @@ impl fmt::Debug for Letter {
         f.write_str(self.1.kind())?;
         match &self.1 {
             Body::Append(AppendEntriesRequest { vote, prev_log_id, entries, leader_commit }) => {
-                let (first, commit) = (prev_log_id.next_index(), leader_commit.index().unwrap_or(0));
-                write!(f, " T{} {first}..{} commit {commit}", vote.leader_id.term, first + entries.len() as u64)
+                let (first, commit) =
+                    (prev_log_id.next_index(), leader_commit.index().unwrap_or(0));
+                write!(
+                    f,
+                    " T{} {first}..{} commit {commit}",
+                    vote.leader_id.term,
+                    first + entries.len() as u64
+                )
             }
             Body::Appended(answer) => write!(f, " {answer}"),
             Body::RequestVote(request) => write!(f, " {request}"),
             Body::Vote(answer) => write!(f, " {answer} {}", answer.vote_granted),
             Body::Snapshot(InstallSnapshotRequest { vote, meta, offset, done, .. }) => {
-                write!(f, " {vote} up to {} offset {offset} done {done}", meta.last_log_id.summary())
+                write!(
+                    f,
+                    " {vote} up to {} offset {offset} done {done}",
+                    meta.last_log_id.summary()
+                )
             }
             Body::SnapshotAck(Ok(vote)) => write!(f, " {vote}"),
             Body::SnapshotAck(Err(error)) => write!(f, " {error}"),
@@ -127,11 +152,14 @@ impl Peer {
         if !io(|io| may_trigger("unreachable", io) && io.random().is_multiple_of(4)) {
             return Ok(call.await);
         }
-        Runtime::timeout(option.soft_ttl(), call).await.map_err(|error| Unreachable::new(&AnyError::error(error)))
+        Runtime::timeout(option.soft_ttl(), call)
+            .await
+            .map_err(|error| Unreachable::new(&AnyError::error(error)))
     }
 }
 
-type Answer<T, E = openraft::error::Infallible> = Result<T, RPCError<u64, EmptyNode, RaftError<u64, E>>>;
+type Answer<T, E = openraft::error::Infallible> =
+    Result<T, RPCError<u64, EmptyNode, RaftError<u64, E>>>;
 
 impl RaftNetwork<Types> for Peer {
     async fn append_entries(
@@ -143,13 +171,21 @@ impl RaftNetwork<Types> for Peer {
         if entries > 1 && crate::size(&request) > io(|io| io.settings().limits.append_bytes_max) {
             return Err(PayloadTooLarge::new_entries_hint(entries / 2).into());
         }
-        let Body::Appended(answer) = self.call(Body::Append(request), option).await? else { unreachable!() };
+        let Body::Appended(answer) = self.call(Body::Append(request), option).await? else {
+            unreachable!()
+        };
         // The type is not `Clone`.
         Ok(crate::decoded(&crate::encoded(&answer)))
     }
 
-    async fn vote(&mut self, request: VoteRequest<u64>, option: RPCOption) -> Answer<VoteResponse<u64>> {
-        let Body::Vote(answer) = self.call(Body::RequestVote(request), option).await? else { unreachable!() };
+    async fn vote(
+        &mut self,
+        request: VoteRequest<u64>,
+        option: RPCOption,
+    ) -> Answer<VoteResponse<u64>> {
+        let Body::Vote(answer) = self.call(Body::RequestVote(request), option).await? else {
+            unreachable!()
+        };
         Ok(answer)
     }
 
@@ -158,7 +194,11 @@ impl RaftNetwork<Types> for Peer {
         request: InstallSnapshotRequest<Types>,
         option: RPCOption,
     ) -> Answer<InstallSnapshotResponse<u64>, InstallSnapshotError> {
-        let Body::SnapshotAck(answer) = self.call(Body::Snapshot(request), option).await? else { unreachable!() };
-        Ok(InstallSnapshotResponse { vote: answer.map_err(|error| RemoteError::new(self.0, RaftError::APIError(error)))? })
+        let Body::SnapshotAck(answer) = self.call(Body::Snapshot(request), option).await? else {
+            unreachable!()
+        };
+        Ok(InstallSnapshotResponse {
+            vote: answer.map_err(|error| RemoteError::new(self.0, RaftError::APIError(error)))?,
+        })
     }
 }

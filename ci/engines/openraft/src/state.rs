@@ -38,13 +38,14 @@ pub struct State {
     pub replica: Replica,
 }
 
-/// The term that the checks see. In openraft, a term may have a leader for each id, in the order of the ids. So the last digit is
-/// the rank of the id.
+/// The term that the checks see. In openraft, a term may have a leader for each id, in the order of
+/// the ids. So the last digit is the rank of the id.
 pub fn term(leader: LeaderId<u64>, io: &Io<'_, Node>) -> u64 {
     leader.term * 10 + io.ids().iter().filter(|id| **id < leader.node_id).count() as u64
 }
 
-/// The index and the term that the checks see. They take the entry 0, which names the first members, for the empty log.
+/// The index and the term that the checks see. They take the entry 0, which names the first
+/// members, for the empty log.
 pub fn entry(id: Option<LogId<u64>>, io: &Io<'_, Node>) -> (u64, u64) {
     id.map_or((0, 0), |id| (id.index, term(id.leader_id, io)))
 }
@@ -54,14 +55,23 @@ impl State {
         match record {
             Record::Vote(vote) => self.vote = Some(vote),
             Record::Committed(id) => self.committed = id,
-            Record::Append(entries) => self.log.extend(entries.into_iter().map(|entry| (entry.log_id.index, entry))),
+            Record::Append(entries) => {
+                self.log.extend(entries.into_iter().map(|entry| (entry.log_id.index, entry)))
+            }
             Record::Truncate(first) => _ = self.log.split_off(&first),
-            Record::Purge(last) => (self.purged, self.log) = (Some(last), self.log.split_off(&(last.index + 1))),
+            Record::Purge(last) => {
+                (self.purged, self.log) = (Some(last), self.log.split_off(&(last.index + 1)))
+            }
             // A snapshot of the leader may have overtaken one that was being built.
-            Record::Snapshot(meta, _) if self.snapshot.as_ref().is_some_and(|(own, _)| own.last_log_id > meta.last_log_id) => {}
+            Record::Snapshot(meta, _)
+                if self
+                    .snapshot
+                    .as_ref()
+                    .is_some_and(|(own, _)| own.last_log_id > meta.last_log_id) => {}
             Record::Snapshot(meta, data) => {
                 if meta.last_log_id > self.applied {
-                    (self.applied, self.members, self.replica) = (meta.last_log_id, meta.last_membership.clone(), decoded(&data));
+                    (self.applied, self.members, self.replica) =
+                        (meta.last_log_id, meta.last_membership.clone(), decoded(&data));
                 }
                 self.snapshot = Some((meta, data));
             }
@@ -73,7 +83,9 @@ impl State {
         self.applied = Some(entry.log_id);
         match &entry.payload {
             EntryPayload::Normal(request) => return self.replica.apply(request),
-            EntryPayload::Membership(members) => self.members = StoredMembership::new(self.applied, members.clone()),
+            EntryPayload::Membership(members) => {
+                self.members = StoredMembership::new(self.applied, members.clone())
+            }
             EntryPayload::Blank => {}
         }
         Answer::Done
@@ -86,7 +98,8 @@ impl State {
     /// Reports the role that the vote gives this node, unless it has stepped down.
     pub fn report_role(&self, is_active: bool, io: &mut Io<'_, Node>) {
         let Some(vote) = self.vote else { return };
-        let (term, is_own) = (term(vote.leader_id, io), is_active && vote.leader_id.node_id == io.me());
+        let (term, is_own) =
+            (term(vote.leader_id, io), is_active && vote.leader_id.node_id == io.me());
         let role = if vote.committed { RoleKind::Leader } else { RoleKind::Candidate };
         io.raft().voted(term, vote.leader_id.node_id);
         io.raft().role(if is_own { role } else { RoleKind::Follower }, term);
@@ -95,11 +108,17 @@ impl State {
     /// Reports the newest members in the log or in the state machine.
     pub fn report_members(&self, io: &mut Io<'_, Node>) {
         let mut unapplied = self.log.range(self.applied.map_or(0, |id| id.index + 1)..).rev();
-        let newest = unapplied.find_map(|(_, entry)| openraft::entry::RaftPayload::get_membership(entry));
+        let newest =
+            unapplied.find_map(|(_, entry)| openraft::entry::RaftPayload::get_membership(entry));
         let members = newest.unwrap_or(self.members.membership());
-        let mut sets = members.get_joint_config().iter().rev().map(|set| Vec::from_iter(set.iter().copied()));
+        let mut sets =
+            members.get_joint_config().iter().rev().map(|set| Vec::from_iter(set.iter().copied()));
         if let Some(voters) = sets.next() {
-            io.raft().members(&voters, &sets.next().unwrap_or_default(), &Vec::from_iter(members.learner_ids()));
+            io.raft().members(
+                &voters,
+                &sets.next().unwrap_or_default(),
+                &Vec::from_iter(members.learner_ids()),
+            );
         }
     }
 

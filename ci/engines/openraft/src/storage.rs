@@ -1,4 +1,5 @@
-//! openraft's log store and state machine, on the node's journal. Each write is durable before openraft hears that it is done.
+//! openraft's log store and state machine, on the node's journal. Each write is durable before
+//! openraft hears that it is done.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -9,7 +10,8 @@ use std::time::Duration;
 
 use openraft::storage::{LogFlushed, RaftLogStorage, RaftStateMachine};
 use openraft::{
-    EmptyNode, EntryPayload, LogId, LogState, RaftLogReader, RaftSnapshotBuilder, Snapshot, StorageError, StoredMembership, Vote,
+    EmptyNode, EntryPayload, LogId, LogState, RaftLogReader, RaftSnapshotBuilder, Snapshot,
+    StorageError, StoredMembership, Vote,
 };
 use squall_sim::protocol::{Answer, tasks};
 use tokio::sync::oneshot;
@@ -105,10 +107,22 @@ impl RaftLogStorage<Types> for Storage {
         Ok(self.state.borrow().committed)
     }
 
-    async fn append<I: IntoIterator<Item = Entry>>(&mut self, entries: I, flushed: LogFlushed<Types>) -> Stored {
+    async fn append<I: IntoIterator<Item = Entry>>(
+        &mut self,
+        entries: I,
+        flushed: LogFlushed<Types>,
+    ) -> Stored {
         let entries = Vec::from_iter(entries);
-        let has_members = entries.iter().any(|entry| matches!(entry.payload, EntryPayload::Membership(_)));
-        let ids = io(|io| Vec::from_iter(entries.iter().map(|new| entry(Some(new.log_id), io)).filter(|(index, _)| *index > 0)));
+        let has_members =
+            entries.iter().any(|entry| matches!(entry.payload, EntryPayload::Membership(_)));
+        let ids = io(|io| {
+            Vec::from_iter(
+                entries
+                    .iter()
+                    .map(|new| entry(Some(new.log_id), io))
+                    .filter(|(index, _)| *index > 0),
+            )
+        });
         let written = self.change(Record::Append(entries));
         io(|io| ids.iter().for_each(|&(index, term)| io.raft().appended(index, term)));
         if has_members {
@@ -143,7 +157,9 @@ impl RaftLogStorage<Types> for Storage {
 impl RaftStateMachine<Types> for Storage {
     type SnapshotBuilder = Builder;
 
-    async fn applied_state(&mut self) -> Stored<(Option<LogId<u64>>, StoredMembership<u64, EmptyNode>)> {
+    async fn applied_state(
+        &mut self,
+    ) -> Stored<(Option<LogId<u64>>, StoredMembership<u64, EmptyNode>)> {
         let state = self.state.borrow();
         Ok((state.applied, state.members.clone()))
     }
@@ -157,7 +173,9 @@ impl RaftStateMachine<Types> for Storage {
             work().await;
             answers.push(self.state.borrow_mut().apply(&entry));
             if entry.log_id.index > 0 {
-                io(|io| io.raft().applied(entry.log_id.index, self.state.borrow().replica.digest()));
+                io(|io| {
+                    io.raft().applied(entry.log_id.index, self.state.borrow().replica.digest())
+                });
             }
         }
         Ok(answers)
@@ -165,7 +183,11 @@ impl RaftStateMachine<Types> for Storage {
 
     async fn get_snapshot_builder(&mut self) -> Builder {
         let (state, snapshot_id) = (self.state.borrow(), format!("{:x}", io(|io| io.random())));
-        let meta = Meta { last_log_id: state.applied, last_membership: state.members.clone(), snapshot_id };
+        let meta = Meta {
+            last_log_id: state.applied,
+            last_membership: state.members.clone(),
+            snapshot_id,
+        };
         Builder(self.clone(), meta, encoded(&state.replica))
     }
 
@@ -180,7 +202,12 @@ impl RaftStateMachine<Types> for Storage {
     }
 
     async fn get_current_snapshot(&mut self) -> Stored<Option<Snapshot<Types>>> {
-        Ok(self.state.borrow().snapshot.clone().map(|(meta, data)| Snapshot { meta, snapshot: Cursor::new(data).into() }))
+        Ok(self
+            .state
+            .borrow()
+            .snapshot
+            .clone()
+            .map(|(meta, data)| Snapshot { meta, snapshot: Cursor::new(data).into() }))
     }
 }
 

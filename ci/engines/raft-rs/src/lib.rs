@@ -39,7 +39,8 @@ pub struct Node {
     unwritten: VecDeque<Unwritten>,
     /// The number of the last `Ready` that is durable.
     durable: u64,
-    /// The work of the state machine. Each job stands after the number of the `Ready` that must be durable first.
+    /// The work of the state machine. Each job stands after the number of the `Ready` that must be
+    /// durable first.
     jobs: VecDeque<(u64, Job)>,
     /// The time at which the first job is done, once it has begun.
     job_ends_at: Option<Duration>,
@@ -95,7 +96,8 @@ impl Protocol for Node {
             ..Config::default()
         };
         io.raft().recovered(storage.hard.term, storage.last().0, storage.last().1);
-        let raw = RawNode::new(&config, storage, &slog::Logger::root(slog::Discard, slog::o!())).expect("valid settings");
+        let raw = RawNode::new(&config, storage, &slog::Logger::root(slog::Discard, slog::o!()))
+            .expect("valid settings");
         let mut node = Self {
             raw,
             tick: Duration::from_nanos(tick_ns),
@@ -117,15 +119,23 @@ impl Protocol for Node {
     }
 
     fn request(&mut self, request: Request, io: &mut Io<'_, Self>) {
-        let (leader, is_read) = (Some(self.raw.raft.leader_id).filter(|id| *id != raft::INVALID_ID), request.operation.is_read());
-        let may_forward = if is_read { io.settings().follower_reads } else { io.settings().forward_proposals };
+        let (leader, is_read) = (
+            Some(self.raw.raft.leader_id).filter(|id| *id != raft::INVALID_ID),
+            request.operation.is_read(),
+        );
+        let may_forward =
+            if is_read { io.settings().follower_reads } else { io.settings().forward_proposals };
         if !self.leads() && (!may_forward || leader.is_none()) {
             io.redirect(request.id, leader);
         } else if is_read {
             let context = io.random().to_be_bytes().to_vec();
             self.asked_reads.insert(context.clone(), request);
             self.raw.read_index(context);
-        } else if self.raw.propose(Vec::new(), postcard::to_stdvec(&request).expect("a request")).is_err() {
+        } else if self
+            .raw
+            .propose(Vec::new(), postcard::to_stdvec(&request).expect("a request"))
+            .is_err()
+        {
             io.redirect(request.id, None);
         }
         self.advance(io);
@@ -153,11 +163,17 @@ impl Protocol for Node {
 
     fn order(&mut self, order: Order, io: &mut Io<'_, Self>) -> bool {
         let has_begun = match order {
-            Order::Campaign => (self.raw.raft.promotable() || !*AVOIDS_KNOWN) && self.raw.campaign().is_ok(),
-            Order::Snapshot if !self.leads() && may_trigger("request snapshots", io) => self.raw.request_snapshot().is_ok(),
+            Order::Campaign => {
+                (self.raw.raft.promotable() || !*AVOIDS_KNOWN) && self.raw.campaign().is_ok()
+            }
+            Order::Snapshot if !self.leads() && may_trigger("request snapshots", io) => {
+                self.raw.request_snapshot().is_ok()
+            }
             Order::Snapshot => self.take_snapshot(io),
             Order::HandOver(to) => self.leads().then(|| self.raw.transfer_leader(to)).is_some(),
-            Order::Members { voters, learners, .. } => self.leads() && self.change_members(io.ids(), &voters, &learners),
+            Order::Members { voters, learners, .. } => {
+                self.leads() && self.change_members(io.ids(), &voters, &learners)
+            }
             _ => false,
         };
         self.advance(io);
@@ -180,7 +196,8 @@ impl Node {
 
     fn tick(&mut self, io: &mut Io<'_, Self>) {
         if self.raw.raft.election_elapsed == 0 {
-            self.election_ticks = (io.election_timeout().as_nanos() / self.tick.as_nanos()) as usize;
+            self.election_ticks =
+                (io.election_timeout().as_nanos() / self.tick.as_nanos()) as usize;
         }
         self.raw.raft.set_randomized_election_timeout(self.election_ticks);
         self.raw.tick();
@@ -188,7 +205,11 @@ impl Node {
             // A transport that has timed out does not know whether the snapshot has arrived.
             self.raw.report_snapshot(
                 to,
-                if io.random().is_multiple_of(8) { SnapshotStatus::Failure } else { SnapshotStatus::Finish },
+                if io.random().is_multiple_of(8) {
+                    SnapshotStatus::Failure
+                } else {
+                    SnapshotStatus::Finish
+                },
             );
         }
         if io.random().is_multiple_of(32) {
@@ -196,7 +217,8 @@ impl Node {
         }
     }
 
-    /// By the documentation, the caller takes removed peers offline. A leader that has become a learner gets no such help.
+    /// By the documentation, the caller takes removed peers offline. A leader that has become a
+    /// learner gets no such help.
     fn stop_if_removed(&mut self) {
         let stays = self.raw.store().members.learners.contains(&self.raw.raft.id) && !*AVOIDS_KNOWN;
         if self.leads() && !self.raw.raft.promotable() && !stays {
@@ -210,9 +232,16 @@ impl Node {
             _ if learners.contains(&id) => ConfChangeType::AddLearnerNode,
             _ => ConfChangeType::RemoveNode,
         };
-        let step = |&node_id| ConfChangeSingle { node_id, change_type: place(node_id, voters, learners), ..Default::default() };
+        let step = |&node_id| ConfChangeSingle {
+            node_id,
+            change_type: place(node_id, voters, learners),
+            ..Default::default()
+        };
         let now = &self.raw.store().members;
-        let steps = all.iter().map(step).filter(|step| step.change_type != place(step.node_id, &now.voters, &now.learners));
+        let steps = all
+            .iter()
+            .map(step)
+            .filter(|step| step.change_type != place(step.node_id, &now.voters, &now.learners));
         let change = ConfChangeV2 { changes: steps.collect(), ..Default::default() };
         !change.changes.is_empty() && self.raw.propose_conf_change(Vec::new(), change).is_ok()
     }
@@ -221,9 +250,25 @@ impl Node {
 impl fmt::Debug for Node {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (raft, log) = (&self.raw.raft, &self.raw.raft.raft_log);
-        write!(f, "{:?} {} of term {}, log to {}.{}", raft.state, raft.id, raft.term, log.last_term(), log.last_index())?;
-        write!(f, ", commit {}, applied {}, {:?}", log.committed, log.applied, self.raw.store().members)?;
+        write!(
+            f,
+            "{:?} {} of term {}, log to {}.{}",
+            raft.state,
+            raft.id,
+            raft.term,
+            log.last_term(),
+            log.last_index()
+        )?;
+        write!(
+            f,
+            ", commit {}, applied {}, {:?}",
+            log.committed,
+            log.applied,
+            self.raw.store().members
+        )?;
         let mut followers = raft.prs().iter().filter(|_| self.leads());
-        followers.try_for_each(|(id, known)| write!(f, "; {id} {:?} {}..{}", known.state, known.matched, known.next_idx))
+        followers.try_for_each(|(id, known)| {
+            write!(f, "; {id} {:?} {}..{}", known.state, known.matched, known.next_idx)
+        })
     }
 }

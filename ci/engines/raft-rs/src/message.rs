@@ -42,9 +42,15 @@ impl fmt::Debug for Letter {
             (" reject ", message.reject.into()),
         ];
         write!(f, "{:?}", message.msg_type)?;
-        fields.iter().filter(|(_, value)| *value > 0).try_for_each(|(name, value)| write!(f, "{name}{value}"))?;
-        let is_read = matches!(message.msg_type, MessageType::MsgReadIndex | MessageType::MsgReadIndexResp);
+        fields
+            .iter()
+            .filter(|(_, value)| *value > 0)
+            .try_for_each(|(name, value)| write!(f, "{name}{value}"))?;
+        let is_read =
+            matches!(message.msg_type, MessageType::MsgReadIndex | MessageType::MsgReadIndexResp);
         let context = if is_read { &message.entries[0].data } else { &message.context };
-        context.first_chunk().map_or(Ok(()), |bytes| write!(f, " context {:x}", u32::from_be_bytes(*bytes)))
+        context
+            .first_chunk()
+            .map_or(Ok(()), |bytes| write!(f, " context {:x}", u32::from_be_bytes(*bytes)))
     }
 }

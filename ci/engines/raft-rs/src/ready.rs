@@ -36,31 +36,51 @@ impl Node {
         for (_, read) in self.reads.extract_if(.., |(index, _)| *index <= storage.applied) {
             io.answer(read.id, storage.replica.apply(&read));
         }
-        io.wake_after(self.job_ends_at.map_or(self.tick_at, |at| at.min(self.tick_at)).saturating_sub(io.now()));
+        io.wake_after(
+            self.job_ends_at
+                .map_or(self.tick_at, |at| at.min(self.tick_at))
+                .saturating_sub(io.now()),
+        );
     }
 
     fn handle_ready(&mut self, io: &mut Io<'_, Self>) {
         let mut ready = self.raw.ready();
-        let (number, snapshot) = (ready.number(), Some(ready.snapshot()).filter(|snapshot| !snapshot.is_empty()).cloned());
+        let (number, snapshot) = (
+            ready.number(),
+            Some(ready.snapshot()).filter(|snapshot| !snapshot.is_empty()).cloned(),
+        );
         self.report(snapshot.as_ref(), ready.entries(), io);
         self.send(ready.take_messages(), io);
         for read in ready.take_read_states() {
-            self.reads.extend(self.asked_reads.remove(&read.request_ctx).map(|request| (read.index, request)));
+            self.reads.extend(
+                self.asked_reads.remove(&read.request_ctx).map(|request| (read.index, request)),
+            );
         }
         if let Some(hard) = ready.hs() {
             self.raw.mut_store().hard = hard.clone();
         }
-        // The commit index must be durable before an entry has a lasting effect. Only a membership change has one.
-        let has_change = ready.committed_entries().iter().any(|entry| entry.entry_type != EntryType::EntryNormal);
+        // The commit index must be durable before an entry has a lasting effect. Only a membership
+        // change has one.
+        let has_change = ready
+            .committed_entries()
+            .iter()
+            .any(|entry| entry.entry_type != EntryType::EntryNormal);
         if ready.must_sync() || has_change {
-            self.write(snapshot.as_ref().map(|snapshot| (snapshot, WHOLE_LOG)), ready.take_entries(), io);
+            self.write(
+                snapshot.as_ref().map(|snapshot| (snapshot, WHOLE_LOG)),
+                ready.take_entries(),
+                io,
+            );
         }
         if let Some(snapshot) = snapshot {
-            // raft-rs has the snapshot's members already, so older changes must not be applied any more.
+            // raft-rs has the snapshot's members already, so older changes must not be applied any
+            // more.
             (self.jobs, self.job_ends_at) = ([(number, Job::Restore(snapshot))].into(), None);
         }
         let waits_for = if has_change { number } else { 0 };
-        self.jobs.extend(ready.take_committed_entries().into_iter().map(|entry| (waits_for, Job::Apply(entry))));
+        self.jobs.extend(
+            ready.take_committed_entries().into_iter().map(|entry| (waits_for, Job::Apply(entry))),
+        );
         let messages = ready.take_persisted_messages();
         self.raw.advance_append_async(ready);
         if let Some(newest) = self.unwritten.back_mut() {
@@ -72,12 +92,25 @@ impl Node {
         }
     }
 
-    fn write(&mut self, snapshot: Option<(&Snapshot, u64)>, entries: Vec<Entry>, io: &mut Io<'_, Self>) {
+    fn write(
+        &mut self,
+        snapshot: Option<(&Snapshot, u64)>,
+        entries: Vec<Entry>,
+        io: &mut Io<'_, Self>,
+    ) {
         io.write(&self.raw.mut_store().write(snapshot, entries));
-        self.unwritten.push_back(Unwritten { ready: 0, last: self.raw.store().last(), messages: Vec::new() });
+        self.unwritten.push_back(Unwritten {
+            ready: 0,
+            last: self.raw.store().last(),
+            messages: Vec::new(),
+        });
     }
 
-    pub(crate) fn persisted(&mut self, Unwritten { ready, last, messages }: Unwritten, io: &mut Io<'_, Self>) {
+    pub(crate) fn persisted(
+        &mut self,
+        Unwritten { ready, last, messages }: Unwritten,
+        io: &mut Io<'_, Self>,
+    ) {
         io.raft().stored(last.0, last.1);
         self.durable = self.durable.max(ready);
         self.raw.on_persist_ready(ready);
@@ -86,7 +119,8 @@ impl Node {
 
     fn send(&mut self, messages: Vec<Message>, io: &mut Io<'_, Self>) {
         for message in messages {
-            self.sent_snapshots.extend((message.msg_type == MessageType::MsgSnapshot).then_some(message.to));
+            self.sent_snapshots
+                .extend((message.msg_type == MessageType::MsgSnapshot).then_some(message.to));
             io.send(message.to, Letter(message));
         }
     }
@@ -94,7 +128,8 @@ impl Node {
     /// Returns whether the state machine has finished a job.
     fn finish_job(&mut self, io: &mut Io<'_, Self>) -> bool {
         let is_done = |(waits_for, _): &mut (u64, Job)| {
-            *waits_for <= self.durable && *self.job_ends_at.get_or_insert_with(|| io.now() + io.apply_time()) <= io.now()
+            *waits_for <= self.durable
+                && *self.job_ends_at.get_or_insert_with(|| io.now() + io.apply_time()) <= io.now()
         };
         match self.jobs.pop_front_if(is_done) {
             None => return false,
@@ -115,7 +150,10 @@ impl Node {
 
     fn apply(&mut self, entry: &Entry, io: &mut Io<'_, Self>) {
         if entry.entry_type == EntryType::EntryConfChangeV2 {
-            match self.raw.apply_conf_change(&ConfChangeV2::parse_from_bytes(&entry.data).expect("a change")) {
+            match self
+                .raw
+                .apply_conf_change(&ConfChangeV2::parse_from_bytes(&entry.data).expect("a change"))
+            {
                 Ok(members) => self.raw.mut_store().members = members,
                 Err(error) => io.fail(error),
             }
@@ -133,9 +171,15 @@ impl Node {
 
     /// Returns whether the state had anything new.
     pub(crate) fn take_snapshot(&mut self, io: &mut Io<'_, Self>) -> bool {
-        let Ok(snapshot) = self.raw.store().snapshot(self.snapshot_index + 1, 0) else { return false };
+        let Ok(snapshot) = self.raw.store().snapshot(self.snapshot_index + 1, 0) else {
+            return false;
+        };
         self.snapshot_index = self.raw.store().applied;
-        self.write(Some((&snapshot, self.snapshot_index.saturating_sub(io.settings().trailing_entries))), Vec::new(), io);
+        self.write(
+            Some((&snapshot, self.snapshot_index.saturating_sub(io.settings().trailing_entries))),
+            Vec::new(),
+            io,
+        );
         io.raft().snapshot_taken(self.snapshot_index);
         io.raft().purged(self.raw.store().head.0, self.raw.store().head.1);
         true
@@ -145,7 +189,11 @@ impl Node {
         let storage = self.raw.store();
         self.snapshot_index = storage.applied;
         if storage.applied > 0 {
-            io.raft().restored(storage.applied, storage.term(storage.applied).expect("a term"), storage.replica.digest());
+            io.raft().restored(
+                storage.applied,
+                storage.term(storage.applied).expect("a term"),
+                storage.replica.digest(),
+            );
         }
     }
 

@@ -7,7 +7,8 @@ use raft::{GetEntriesContext, RaftState, StorageError};
 use serde::{Deserialize, Serialize};
 use squall_sim::protocol::Replica;
 
-/// One atomic write: the hard state, a snapshot, and entries. The log is purged up to the index beside the snapshot.
+/// One atomic write: the hard state, a snapshot, and entries. The log is purged up to the index
+/// beside the snapshot.
 #[derive(Serialize, Deserialize)]
 pub struct Record(Bytes, Option<(Bytes, u64)>, Vec<Bytes>);
 
@@ -32,13 +33,23 @@ fn encoded(message: &impl protobuf::Message) -> Bytes {
 
 impl Storage {
     pub fn recover(voters: &[u64], records: Vec<Record>) -> Self {
-        let (mut storage, mut newest) = (Self { members: (voters.to_vec(), []).into(), ..Self::default() }, None);
+        let (mut storage, mut newest) =
+            (Self { members: (voters.to_vec(), []).into(), ..Self::default() }, None);
         for Record(hard, snapshot, entries) in records {
             storage.hard = HardState::parse_from_bytes(&hard).expect("a hard state");
             if let Some((bytes, up_to)) = snapshot {
-                storage.purge(newest.insert(Snapshot::parse_from_carllerche_bytes(&bytes).expect("a snapshot")), up_to);
+                storage.purge(
+                    newest
+                        .insert(Snapshot::parse_from_carllerche_bytes(&bytes).expect("a snapshot")),
+                    up_to,
+                );
             }
-            storage.append(entries.iter().map(|bytes| Entry::parse_from_carllerche_bytes(bytes).expect("an entry")).collect());
+            storage.append(
+                entries
+                    .iter()
+                    .map(|bytes| Entry::parse_from_carllerche_bytes(bytes).expect("an entry"))
+                    .collect(),
+            );
         }
         if let Some(snapshot) = newest {
             storage.restore(&snapshot);
@@ -56,7 +67,8 @@ impl Storage {
     }
 
     pub fn restore(&mut self, snapshot: &Snapshot) {
-        (self.applied, self.members) = (snapshot.get_metadata().index, snapshot.get_metadata().get_conf_state().clone());
+        (self.applied, self.members) =
+            (snapshot.get_metadata().index, snapshot.get_metadata().get_conf_state().clone());
         self.replica = postcard::from_bytes(&snapshot.data).expect("a state");
     }
 
@@ -92,7 +104,13 @@ impl raft::Storage for Storage {
         Ok(RaftState::new(self.hard.clone(), self.members.clone()))
     }
 
-    fn entries(&self, low: u64, high: u64, max_size: impl Into<Option<u64>>, _: GetEntriesContext) -> raft::Result<Vec<Entry>> {
+    fn entries(
+        &self,
+        low: u64,
+        high: u64,
+        max_size: impl Into<Option<u64>>,
+        _: GetEntriesContext,
+    ) -> raft::Result<Vec<Entry>> {
         if low <= self.head.0 {
             return Err(StorageError::Compacted.into());
         }
@@ -101,14 +119,20 @@ impl raft::Storage for Storage {
             size += u64::from(entry.compute_size());
             entry.index == low || size <= max_size
         };
-        Ok(self.entries[self.place(low)..self.place(high)].iter().take_while(fits).cloned().collect())
+        Ok(self.entries[self.place(low)..self.place(high)]
+            .iter()
+            .take_while(fits)
+            .cloned()
+            .collect())
     }
 
     fn term(&self, index: u64) -> raft::Result<u64> {
         match index.checked_sub(self.head.0) {
             None => Err(StorageError::Compacted.into()),
             Some(0) => Ok(self.head.1),
-            Some(_) => Ok(self.entries.get(self.place(index)).ok_or(StorageError::Unavailable)?.term),
+            Some(_) => {
+                Ok(self.entries.get(self.place(index)).ok_or(StorageError::Unavailable)?.term)
+            }
         }
     }
 
@@ -125,7 +149,10 @@ impl raft::Storage for Storage {
         if self.applied < request_index.max(self.head.0) {
             return Err(StorageError::SnapshotTemporarilyUnavailable.into());
         }
-        let mut snapshot = Snapshot { data: postcard::to_stdvec(&self.replica).expect("a state").into(), ..Snapshot::default() };
+        let mut snapshot = Snapshot {
+            data: postcard::to_stdvec(&self.replica).expect("a state").into(),
+            ..Snapshot::default()
+        };
         let last = snapshot.mut_metadata();
         (last.index, last.term) = (self.applied, self.term(self.applied)?);
         last.set_conf_state(self.members.clone());

@@ -3,9 +3,12 @@
 use bytes::Bytes;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng as _, SeedableRng as _};
-use squall_services::objects::{Condition, Keys, LeaseId, Op, Range, Relation, Revision, Target, Txn};
+use squall_services::objects::{
+    Condition, Keys, LeaseId, Op, Range, Relation, Revision, Target, Txn,
+};
 
-const KEYS: [&[u8]; 10] = [b"a", b"a\0", b"a/1", b"a/2", b"a\xff", b"b", b"b/1", b"c", b"\xff", b"\xff\xff"];
+const KEYS: [&[u8]; 10] =
+    [b"a", b"a\0", b"a/1", b"a/2", b"a\xff", b"b", b"b/1", b"c", b"\xff", b"\xff\xff"];
 const VALUES: [&str; 4] = ["", "1", "10", "2"];
 
 pub struct Draw {
@@ -68,11 +71,13 @@ impl Draw {
             3 => Target::Version(self.below(3)),
             _ => Target::Lease((self.below(2) == 0).then(|| self.lease())),
         };
-        let relation = self.pick(&[Relation::Equal, Relation::NotEqual, Relation::Less, Relation::Greater]);
+        let relation =
+            self.pick(&[Relation::Equal, Relation::NotEqual, Relation::Less, Relation::Greater]);
         Condition::new(self.keys(true), relation, target)
     }
 
-    /// Etcd does not notice that a deletion without an end covers a put of its transaction. So such a deletion stands alone.
+    /// Etcd does not notice that a deletion without an end covers a put of its transaction. So such
+    /// a deletion stands alone.
     fn op(&mut self, is_alone: bool) -> Op {
         match self.below(12) {
             0..4 => Op::put(self.pick(&KEYS), self.pick(&VALUES)),

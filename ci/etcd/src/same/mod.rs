@@ -1,4 +1,5 @@
-//! Sends the same random requests to etcd and to the object store, and compares answers, revisions and the events of watches.
+//! Sends the same random requests to etcd and to the object store, and compares answers, revisions
+//! and the events of watches.
 //!
 //! `SQUALL_SEED` repeats the requests, and `SQUALL_REQUESTS` sets their number.
 
@@ -41,7 +42,8 @@ async fn etcd_and_the_store_give_the_same_answers() -> Result<()> {
     let (processes, theirs) = etcd::start(&place, 1).await?;
     let (_network, members) = Raft::cluster_in_memory(1).await?;
     let ours = Store::at(&members[0])?.within(TIMEOUT);
-    let mut both = Both { theirs, ours, draw: Draw::new(seed), events: Vec::new(), seen: BTreeMap::new() };
+    let mut both =
+        Both { theirs, ours, draw: Draw::new(seed), events: Vec::new(), seen: BTreeMap::new() };
     let compared = both.run(number("SQUALL_REQUESTS")?.unwrap_or(5_000)).await;
     drop(processes);
     std::fs::remove_dir_all(place)?;
@@ -65,8 +67,15 @@ impl Both {
                 self.events.extend(same_events(&mut watches, revision).await?);
             }
         }
-        let kinds =
-            ["txn: then", "txn: else", "txn: compacted", "txn: future", "txn: duplicate", "txn: no lease", "watch: events"];
+        let kinds = [
+            "txn: then",
+            "txn: else",
+            "txn: compacted",
+            "txn: future",
+            "txn: duplicate",
+            "txn: no lease",
+            "watch: events",
+        ];
         kinds.iter().for_each(|kind| assert!(self.seen.contains_key(*kind), "found no `{kind}`"));
         Ok(())
     }
@@ -95,14 +104,19 @@ impl Both {
         let theirs = self.theirs.call(0, "KV/Txn", &translate::txn(&txn)).await;
         let theirs = theirs.map(|answer: TxnResponse| translate::their_answer(&txn, answer));
         let ours = self.ours.txn(txn.clone()).await;
-        ours.iter().for_each(|done| self.count("txn", if done.succeeded { "then" } else { "else" }));
+        ours.iter()
+            .for_each(|done| self.count("txn", if done.succeeded { "then" } else { "else" }));
         self.compare("txn", &txn, theirs, ours.map(|done| translate::our_answer(&done)));
         Ok(())
     }
 
     async fn compact(&mut self) -> Result<()> {
         let oldest = self.draw.some_revision();
-        let theirs = self.theirs.call(0, "KV/Compact", &Number { number: oldest.0 }).await.map(|Done { .. }| ());
+        let theirs = self
+            .theirs
+            .call(0, "KV/Compact", &Number { number: oldest.0 })
+            .await
+            .map(|Done { .. }| ());
         let ours = self.ours.compact(oldest).await;
         self.draw.compacted = if ours.is_ok() { oldest.0 } else { self.draw.compacted };
         self.compare("compact", &oldest, theirs, ours);
@@ -113,7 +127,10 @@ impl Both {
     async fn grant(&mut self) -> Result<()> {
         let LeaseId(id) = self.ours.grant(TTL).await?.id();
         self.draw.last_lease = id;
-        self.theirs.call(0, "Lease/LeaseGrant", &Grant { seconds: TTL.as_secs(), id }).await.map(|Done { .. }| ())
+        self.theirs
+            .call(0, "Lease/LeaseGrant", &Grant { seconds: TTL.as_secs(), id })
+            .await
+            .map(|Done { .. }| ())
     }
 
     async fn revoke(&mut self) -> Result<()> {
@@ -125,26 +142,41 @@ impl Both {
         Ok(())
     }
 
-    async fn watch(&self, keys: &Keys, from: Revision, with_previous: bool) -> Result<(Answers, Watch)> {
+    async fn watch(
+        &self,
+        keys: &Keys,
+        from: Revision,
+        with_previous: bool,
+    ) -> Result<(Answers, Watch)> {
         let (key, end) = translate::keys(keys);
-        let theirs = self.theirs.watch(0, &WatchCreate { key, end, from: from.0, with_previous }, 1).await?;
+        let theirs =
+            self.theirs.watch(0, &WatchCreate { key, end, from: from.0, with_previous }, 1).await?;
         let watch = if with_previous { Store::watch_with_previous } else { Store::watch };
         Ok((theirs, watch(&self.ours, keys.clone(), from)))
     }
 
     async fn watch_the_past(&mut self) -> Result<()> {
-        let (keys, from, with_previous) = (self.draw.keys(true), self.draw.some_revision(), self.draw.below(2) == 0);
-        // Etcd 3.4 loses the deletions and the previous items of the compacted revision itself, and refuses an empty range.
-        if from.0 == self.draw.compacted || matches!(&keys, Keys::Between(first, end) if first >= end) {
+        let (keys, from, with_previous) =
+            (self.draw.keys(true), self.draw.some_revision(), self.draw.below(2) == 0);
+        // Etcd 3.4 loses the deletions and the previous items of the compacted revision itself, and
+        // refuses an empty range.
+        if from.0 == self.draw.compacted
+            || matches!(&keys, Keys::Between(first, end) if first >= end)
+        {
             return Ok(());
         }
         let mut watches = self.watch(&keys, from, with_previous).await?;
         let mut items = self.events.iter().filter_map(|event| event.item.as_ref());
         if from.0 < self.draw.compacted {
             let theirs = watches.0.next::<WatchResponse>().await?.compacted;
-            assert!(matches!(watches.1.next().await, Err(Error::Compacted { oldest, .. }) if oldest.0 == theirs));
+            assert!(matches!(
+                watches.1.next().await,
+                Err(Error::Compacted { oldest, .. }) if oldest.0 == theirs
+            ));
             self.count("watch", "compacted");
-        } else if let Some(last) = items.rfind(|item| item.modified >= from.0 && keys.contains(&item.key)) {
+        } else if let Some(last) =
+            items.rfind(|item| item.modified >= from.0 && keys.contains(&item.key))
+        {
             same_events(&mut watches, last.modified).await?;
             self.count("watch", "events");
         }
@@ -154,13 +186,18 @@ impl Both {
 
 /// Reads both watches up to a revision that has an event for them.
 async fn same_events((theirs, ours): &mut (Answers, Watch), last: u64) -> Result<Vec<Event>> {
-    let is_short = |events: &[Event]| events.last().and_then(|event| event.item.as_ref()).is_none_or(|item| item.modified < last);
+    let is_short = |events: &[Event]| {
+        events.last().and_then(|event| event.item.as_ref()).is_none_or(|item| item.modified < last)
+    };
     let (mut their_events, mut our_events) = (Vec::new(), Vec::new());
     while is_short(&their_events) {
-        their_events.extend(tokio::time::timeout(TIMEOUT, theirs.next::<WatchResponse>()).await??.events);
+        their_events
+            .extend(tokio::time::timeout(TIMEOUT, theirs.next::<WatchResponse>()).await??.events);
     }
     while is_short(&our_events) {
-        our_events.extend(tokio::time::timeout(TIMEOUT, ours.next()).await??.events.iter().map(translate::event));
+        our_events.extend(
+            tokio::time::timeout(TIMEOUT, ours.next()).await??.events.iter().map(translate::event),
+        );
     }
     assert_eq!(their_events, our_events, "etcd and the store differ at {ours:?}");
     Ok(our_events)

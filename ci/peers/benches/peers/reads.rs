@@ -1,7 +1,7 @@
 //! Three nodes in one process: clients read at the leader in batches, and each answer is checked.
 //!
-//! A command is written between two groups of reads, so that an old answer is a wrong one. Only the reads are measured, with the
-//! check of their answers.
+//! A command is written between two groups of reads, so that an old answer is a wrong one. Only the
+//! reads are measured, with the check of their answers.
 
 use bytes::Bytes;
 use squall_peers::trio::{Answer, Applied, Member, Trio};
@@ -28,7 +28,11 @@ pub fn by_lease<N: Member>(size: u64, node: impl FnMut(usize) -> N + Copy) -> im
 pub fn by_round<N: Member>(size: u64, node: impl FnMut(usize) -> N + Copy) -> impl FnMut() -> Work {
     move || {
         let work = answered(size, node);
-        assert!(work.messages >= work.amount / size * MESSAGES_PER_ROUND, "{} messages", work.messages);
+        assert!(
+            work.messages >= work.amount / size * MESSAGES_PER_ROUND,
+            "{} messages",
+            work.messages
+        );
         work
     }
 }

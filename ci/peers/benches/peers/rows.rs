@@ -41,12 +41,17 @@ pub struct Measured {
 }
 
 impl Row {
-    /// Runs a warm-up turn of each contender, and then one turn of each per round. Each round starts with another contender.
+    /// Runs a warm-up turn of each contender, and then one turn of each per round. Each round
+    /// starts with another contender.
     pub fn measure(mut self, rounds: usize) -> (Self, Vec<Measured>) {
         let mut measured: Vec<Measured> = Vec::new();
         for contender in &mut self.contenders {
             Sample::of(1, &mut contender.work);
-            measured.push(Measured { name: contender.name, is_peer: contender.is_peer, samples: Vec::new() });
+            measured.push(Measured {
+                name: contender.name,
+                is_peer: contender.is_peer,
+                samples: Vec::new(),
+            });
         }
         for round in 0..rounds {
             for turn in 0..measured.len() {
@@ -78,8 +83,8 @@ pub fn all() -> Vec<Row> {
     ]
 }
 
-/// Three nodes without links, clocks and disks. Each batch is proposed and its messages are delivered until none is left; then
-/// the next one follows.
+/// Three nodes without links, clocks and disks. Each batch is proposed and its messages are
+/// delivered until none is left; then the next one follows.
 fn in_process(name: &'static str, size: usize, repeats: u64) -> Row {
     Row {
         name,
@@ -91,12 +96,16 @@ fn in_process(name: &'static str, size: usize, repeats: u64) -> Row {
             ours("squall", trio::batches(size, Direct::new)),
             peer("raft-rs, quiet", trio::batches(size, |at| Node::<Lean>::new(at, false))),
             ours("squall, ready", trio::batches(size, Ready::new)),
-            peer("raft-rs, quiet, MemStorage", trio::batches(size, |at| Node::<MemStorage>::new(at, false))),
+            peer(
+                "raft-rs, quiet, MemStorage",
+                trio::batches(size, |at| Node::<MemStorage>::new(at, false)),
+            ),
         ],
     }
 }
 
-/// Clients read at the leader of the same three nodes. Each batch is answered before the next one is requested.
+/// Clients read at the leader of the same three nodes. Each batch is answered before the next one
+/// is requested.
 fn reads(name: &'static str, size: u64) -> Row {
     Row {
         name,
@@ -104,9 +113,15 @@ fn reads(name: &'static str, size: u64) -> Row {
         per: "read",
         repeats: 4,
         contenders: vec![
-            peer("raft-rs, lease", reads::by_lease(size, |at| Node::<Lean>::reading(at, ReadOnlyOption::LeaseBased))),
+            peer(
+                "raft-rs, lease",
+                reads::by_lease(size, |at| Node::<Lean>::reading(at, ReadOnlyOption::LeaseBased)),
+            ),
             ours("squall, lease", reads::by_lease(size, Direct::with_lease)),
-            peer("raft-rs, safe", reads::by_round(size, |at| Node::<Lean>::reading(at, ReadOnlyOption::Safe))),
+            peer(
+                "raft-rs, safe",
+                reads::by_round(size, |at| Node::<Lean>::reading(at, ReadOnlyOption::Safe)),
+            ),
             ours("squall, round", reads::by_round(size, Direct::new)),
             ours("squall, ready, round", reads::by_round(size, Ready::new)),
         ],

@@ -1,7 +1,9 @@
-//! Three nodes in one process: commands of 16 bytes are proposed in batches and replicated completely.
+//! Three nodes in one process: commands of 16 bytes are proposed in batches and replicated
+//! completely.
 //!
-//! Each cluster is built and warmed up, which is not measured. It then takes a limited number of proposals before the next
-//! cluster follows, so that its log stays small. The bench takes no snapshots of Squall.
+//! Each cluster is built and warmed up, which is not measured. It then takes a limited number of
+//! proposals before the next cluster follows, so that its log stays small. The bench takes no
+//! snapshots of Squall.
 //!
 //! Commands are created beforehand, because that is not the engine's work.
 
@@ -18,7 +20,10 @@ const COUNTED: usize = 16_384;
 const MESSAGES_PER_BATCH_MIN: u64 = 4;
 
 /// Counts proposals that all nodes have applied.
-pub fn batches<N: Member>(size: usize, mut node: impl FnMut(usize) -> N + Copy) -> impl FnMut() -> Work {
+pub fn batches<N: Member>(
+    size: usize,
+    mut node: impl FnMut(usize) -> N + Copy,
+) -> impl FnMut() -> Work {
     let commands = commands(size);
     move || {
         let began_ns = cpu_ns();
@@ -28,8 +33,15 @@ pub fn batches<N: Member>(size: usize, mut node: impl FnMut(usize) -> N + Copy) 
         propose(&mut trio, &commands, COUNTED);
         let (messages, allocations) = (trio.messages() - messages, Some(allocations() - allocated));
         trio.remind();
-        assert_eq!(trio.applied().commands, (WARM_UP + COUNTED) as u64, "every proposal is applied on every node");
-        assert!(messages >= (COUNTED / size) as u64 * MESSAGES_PER_BATCH_MIN, "{messages} messages");
+        assert_eq!(
+            trio.applied().commands,
+            (WARM_UP + COUNTED) as u64,
+            "every proposal is applied on every node"
+        );
+        assert!(
+            messages >= (COUNTED / size) as u64 * MESSAGES_PER_BATCH_MIN,
+            "{messages} messages"
+        );
         Work { amount: COUNTED as u64, messages, allocations, left_out_ns: warm_ns - began_ns }
     }
 }
@@ -42,6 +54,7 @@ fn propose<N: Member>(trio: &mut Trio<N>, commands: &[Bytes], proposals: usize) 
 
 /// The commands are parts of one buffer, as if received over a connection.
 fn commands(size: usize) -> Vec<Bytes> {
-    let buffer: Bytes = (0..size as u64).flat_map(|n| [n.to_le_bytes(); 2].concat()).collect::<Vec<u8>>().into();
+    let buffer: Bytes =
+        (0..size as u64).flat_map(|n| [n.to_le_bytes(); 2].concat()).collect::<Vec<u8>>().into();
     (0..size).map(|at| buffer.slice(at * 16..at * 16 + 16)).collect()
 }

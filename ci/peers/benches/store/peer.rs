@@ -1,7 +1,8 @@
 //! tikv's raft-engine with one group, with its default settings and without compression.
 //!
-//! A batch is a raft-engine batch: entries of one group, encoded by rust-protobuf when they are added, and written and synced
-//! by one call. Entries are created beforehand, like Squall's. Adding them is measured, because it encodes them.
+//! A batch is a raft-engine batch: entries of one group, encoded by rust-protobuf when they are
+//! added, and written and synced by one call. Entries are created beforehand, like Squall's. Adding
+//! them is measured, because it encodes them.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -16,12 +17,18 @@ use super::recovery::Recoverer;
 const GROUP: u64 = 1;
 
 pub const fn contender() -> Contender {
-    Contender { name: "raft-engine", only_synced: false, open: |folder, shape| Box::new(Peer::open(folder, shape, true)) }
+    Contender {
+        name: "raft-engine",
+        only_synced: false,
+        open: |folder, shape| Box::new(Peer::open(folder, shape, true)),
+    }
 }
 
 /// The payloads of these benches cannot be compressed.
 pub const fn uncompressed() -> Contender {
-    let open = |folder: &Path, shape: &Shape| -> Box<dyn Log> { Box::new(Peer::open(folder, shape, false)) };
+    let open = |folder: &Path, shape: &Shape| -> Box<dyn Log> {
+        Box::new(Peer::open(folder, shape, false))
+    };
     Contender { name: "raft-engine, plain", only_synced: false, open }
 }
 
@@ -67,12 +74,19 @@ impl Log for Peer {
         self.entries.clear();
         for payload in payloads {
             self.index += 1;
-            self.entries.push(Entry { term: 1, index: self.index, data: payload.clone(), ..Entry::default() });
+            self.entries.push(Entry {
+                term: 1,
+                index: self.index,
+                data: payload.clone(),
+                ..Entry::default()
+            });
         }
     }
 
     fn append(&mut self) {
-        self.batch.add_entries::<Extension>(GROUP, &self.entries).expect("entries that follow each other");
+        self.batch
+            .add_entries::<Extension>(GROUP, &self.entries)
+            .expect("entries that follow each other");
         self.engine.write(&mut self.batch, self.syncs).expect("a folder of benches");
     }
 }
@@ -89,7 +103,9 @@ fn recover(folder: &Path, count: usize) -> Duration {
     let began = Instant::now();
     let engine = Engine::open(config(folder, false)).expect("a folder of benches");
     let mut entries = Vec::with_capacity(count);
-    engine.fetch_entries_to::<Extension>(GROUP, 1, count as u64 + 1, None, &mut entries).expect("all are there");
+    engine
+        .fetch_entries_to::<Extension>(GROUP, 1, count as u64 + 1, None, &mut entries)
+        .expect("all are there");
     let elapsed = began.elapsed();
     assert_eq!(entries.len(), count);
     elapsed
@@ -101,7 +117,15 @@ fn read(folder: &Path, count: usize) -> Duration {
     let mut next = 1;
     while next <= count as u64 {
         let mut entries = Vec::new();
-        engine.fetch_entries_to::<Extension>(GROUP, next, count as u64 + 1, Some(1 << 20), &mut entries).expect("all are there");
+        engine
+            .fetch_entries_to::<Extension>(
+                GROUP,
+                next,
+                count as u64 + 1,
+                Some(1 << 20),
+                &mut entries,
+            )
+            .expect("all are there");
         next += entries.len() as u64;
     }
     began.elapsed()

@@ -1,9 +1,10 @@
 //! Three engines in one process, without links, clocks and disks.
 //!
-//! The first node leads. Commands are proposed there, and the messages are delivered one full inbox at a time, until none is
-//! left. Every node applies the committed commands, so that the results can be compared at the end. Clients read at the leader,
-//! too, and get its state as the answer.
-//! Not here: the measurements (`benches/peers/trio.rs`). Read next: [`peer`] with its [`store`], [`ours`].
+//! The first node leads. Commands are proposed there, and the messages are delivered one full inbox
+//! at a time, until none is left. Every node applies the committed commands, so that the results
+//! can be compared at the end. Clients read at the leader, too, and get its state as the answer.
+//! Not here: the measurements (`benches/peers/trio.rs`). Read next: [`peer`] with its [`store`],
+//! [`ours`].
 
 pub mod ours;
 pub mod peer;
@@ -36,8 +37,8 @@ pub trait Member {
     /// Processes a message.
     fn step(&mut self, message: Self::Message, mail: &mut Mail<Self::Message>);
 
-    /// Carries out the effects of all inputs since the last call: writes become durable at once, committed commands are
-    /// applied, and confirmed reads are answered.
+    /// Carries out the effects of all inputs since the last call: writes become durable at once,
+    /// committed commands are applied, and confirmed reads are answered.
     fn settle(&mut self, mail: &mut Mail<Self::Message>);
 
     /// As the leader, announces the commit index to the others.
@@ -175,7 +176,8 @@ mod tests {
 
     fn everything_is_applied_everywhere<N: Member>(node: impl FnMut(usize) -> N, messages: u64) {
         let mut trio = Trio::elect(node);
-        let commands: Vec<Bytes> = (0..50u64).map(|n| Bytes::copy_from_slice(&[n.to_le_bytes(); 2].concat())).collect();
+        let commands: Vec<Bytes> =
+            (0..50u64).map(|n| Bytes::copy_from_slice(&[n.to_le_bytes(); 2].concat())).collect();
         trio.propose(&commands[..1]);
         let before = trio.messages();
         for batch in commands[1..].chunks(7) {
@@ -191,8 +193,8 @@ mod tests {
 
     #[test]
     fn the_peer_applies_everything_everywhere() {
-        // Each batch needs an append and an acknowledgement for each of two followers. If commits are announced, it needs as
-        // many again.
+        // Each batch needs an append and an acknowledgement for each of two followers. If commits
+        // are announced, it needs as many again.
         everything_is_applied_everywhere(|at| peer::Node::<MemStorage>::new(at, false), 28);
         everything_is_applied_everywhere(|at| peer::Node::<store::Lean>::new(at, false), 28);
         everything_is_applied_everywhere(|at| peer::Node::<store::Lean>::new(at, true), 56);
@@ -223,8 +225,14 @@ mod tests {
     #[test]
     fn reads_of_the_peer_see_the_last_write() {
         // Each read has its own heartbeats.
-        reads_see_the_last_write(|at| peer::Node::<store::Lean>::reading(at, ReadOnlyOption::Safe), 20);
-        reads_see_the_last_write(|at| peer::Node::<store::Lean>::reading(at, ReadOnlyOption::LeaseBased), 0);
+        reads_see_the_last_write(
+            |at| peer::Node::<store::Lean>::reading(at, ReadOnlyOption::Safe),
+            20,
+        );
+        reads_see_the_last_write(
+            |at| peer::Node::<store::Lean>::reading(at, ReadOnlyOption::LeaseBased),
+            0,
+        );
     }
 
     #[test]

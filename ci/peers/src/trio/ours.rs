@@ -16,7 +16,8 @@ use squall_raft::types::{BootNumber, ClusterId, IoId, LocalTime, LogIndex, NodeI
 use super::{Applied, Mail, Member, NODES, first_word};
 
 fn config(at: usize) -> Config {
-    let voters = Configuration::of_voters((0..NODES).map(node)).unwrap_or_else(|error| panic!("{error:?}"));
+    let voters =
+        Configuration::of_voters((0..NODES).map(node)).unwrap_or_else(|error| panic!("{error:?}"));
     Config::new(ClusterId(7), node(at), voters)
 }
 
@@ -94,8 +95,11 @@ impl Output for EffectSink<'_> {
     fn push(&mut self, effect: Effect) {
         match effect {
             Effect::Persist { id, .. } => *self.written = id,
-            // Messages that wait for the disk do wait, because they are delivered only after their sender has settled.
-            Effect::Send { message, .. } => self.mail.send(position(message.envelope.to.node), message),
+            // Messages that wait for the disk do wait, because they are delivered only after their
+            // sender has settled.
+            Effect::Send { message, .. } => {
+                self.mail.send(position(message.envelope.to.node), message)
+            }
             Effect::ReadReady { ticket, index } => self.confirmed.push((ticket, index)),
             Effect::Refused { why, .. } => panic!("{why}"),
             _ => {}
@@ -112,7 +116,11 @@ impl Member for Direct {
     }
 
     fn propose(&mut self, commands: &[Bytes], mail: &mut Mail<Message>) {
-        let mut proposal = |command: &Bytes| Proposal { ticket: self.ticket(), command: command.clone(), may_forward: false };
+        let mut proposal = |command: &Bytes| Proposal {
+            ticket: self.ticket(),
+            command: command.clone(),
+            may_forward: false,
+        };
         let batch = match commands {
             [one] => proposal(one).into(),
             many => Proposals::Many(many.iter().map(proposal).collect()),
@@ -122,7 +130,11 @@ impl Member for Direct {
 
     fn read(&mut self, reads: Range<u64>, mail: &mut Mail<Message>) {
         for ticket in reads.map(RequestId) {
-            let input = if self.reads_by_lease { Input::LeaseRead { ticket } } else { Input::Read { ticket } };
+            let input = if self.reads_by_lease {
+                Input::LeaseRead { ticket }
+            } else {
+                Input::Read { ticket }
+            };
             self.input(input, mail);
         }
     }
@@ -138,7 +150,9 @@ impl Member for Direct {
         }
         while self.applied_index < self.core.commit_index() {
             self.applied_index = self.applied_index.next();
-            let View::Ready(payload) = self.core.log().payload(self.applied_index) else { panic!("every payload is at hand") };
+            let View::Ready(payload) = self.core.log().payload(self.applied_index) else {
+                panic!("every payload is at hand")
+            };
             apply(&mut self.applied, payload);
         }
         for (RequestId(read), index) in self.confirmed.drain(..) {
@@ -172,7 +186,8 @@ impl Ready {
     #[must_use]
     pub fn new(at: usize) -> Self {
         let timing = Ticks { election: 10, heartbeat: 1 }.timing();
-        let raw = RawNode::start(Config { timing, ..config(at) }, at as u64).unwrap_or_else(|error| panic!("{error}"));
+        let raw = RawNode::start(Config { timing, ..config(at) }, at as u64)
+            .unwrap_or_else(|error| panic!("{error}"));
         Self { raw, applied: Applied::default(), applied_index: LogIndex(0) }
     }
 }
@@ -187,7 +202,10 @@ impl Member for Ready {
     fn propose(&mut self, commands: &[Bytes], _: &mut Mail<Message>) {
         match commands {
             [one] => _ = self.raw.propose(one.clone()).unwrap_or_else(|error| panic!("{error}")),
-            many => self.raw.propose_all(many.iter().cloned()).for_each(|outcome| assert!(outcome.is_ok(), "{outcome:?}")),
+            many => self
+                .raw
+                .propose_all(many.iter().cloned())
+                .for_each(|outcome| assert!(outcome.is_ok(), "{outcome:?}")),
         }
     }
 

@@ -1,7 +1,7 @@
 //! tikv's raft-rs as a member: one `Ready` per inbox, persisted at once.
 //!
-//! These are its best settings. The size of messages is unlimited, so it is never computed. Entries that all nodes have are
-//! compacted away, so that the log stays in the CPU cache.
+//! These are its best settings. The size of messages is unlimited, so it is never computed. Entries
+//! that all nodes have are compacted away, so that the log stays in the CPU cache.
 
 use std::ops::Range;
 
@@ -24,8 +24,8 @@ pub struct Node<S: Store> {
 }
 
 impl<S: Store> Node<S> {
-    /// The node at this position. With `announces_commits` (the default of raft-rs), followers learn of a commit at once, and
-    /// not with the next append.
+    /// The node at this position. With `announces_commits` (the default of raft-rs), followers
+    /// learn of a commit at once, and not with the next append.
     ///
     /// # Panics
     /// If raft-rs refuses the settings.
@@ -40,13 +40,17 @@ impl<S: Store> Node<S> {
     /// If raft-rs refuses the settings.
     #[must_use]
     pub fn reading(at: usize, read_only_option: ReadOnlyOption) -> Self {
-        Self::of(Config { read_only_option, check_quorum: read_only_option == ReadOnlyOption::LeaseBased, ..config(at) })
+        Self::of(Config {
+            read_only_option,
+            check_quorum: read_only_option == ReadOnlyOption::LeaseBased,
+            ..config(at)
+        })
     }
 
     fn of(config: Config) -> Self {
         let ids: Vec<u64> = (1..).take(NODES).collect();
-        let raw =
-            RawNode::new(&config, S::of_voters(ids), &Logger::root(Discard, o!())).unwrap_or_else(|error| panic!("{error}"));
+        let raw = RawNode::new(&config, S::of_voters(ids), &Logger::root(Discard, o!()))
+            .unwrap_or_else(|error| panic!("{error}"));
         Self { raw, applied: Applied::default(), compacted: 0 }
     }
 
@@ -68,7 +72,12 @@ impl<S: Store> Node<S> {
 }
 
 fn config(at: usize) -> Config {
-    Config { max_size_per_msg: u64::MAX, max_inflight_msgs: 256, skip_bcast_commit: true, ..Config::new(at as u64 + 1) }
+    Config {
+        max_size_per_msg: u64::MAX,
+        max_inflight_msgs: 256,
+        skip_bcast_commit: true,
+        ..Config::new(at as u64 + 1)
+    }
 }
 
 fn post(messages: Vec<Message>, mail: &mut Mail<Message>) {
@@ -123,7 +132,10 @@ impl<S: Store> Member for Node<S> {
             self.apply(&light.take_committed_entries());
             self.raw.advance_apply();
             for read in reads {
-                assert!(read.index <= self.raw.raft.raft_log.applied, "every committed command is applied");
+                assert!(
+                    read.index <= self.raw.raft.raft_log.applied,
+                    "every committed command is applied"
+                );
                 mail.answer(first_word(&read.request_ctx), self.applied);
             }
         }

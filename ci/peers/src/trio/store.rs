@@ -1,7 +1,7 @@
 //! Storage for the log of raft-rs: its own `MemStorage`, and one without a lock.
 //!
-//! `MemStorage` can be shared between threads. So each access takes a lock, and entries are copied into it. That is not the
-//! engine's work, so the peer also gets the simplest sufficient storage.
+//! `MemStorage` can be shared between threads. So each access takes a lock, and entries are copied
+//! into it. That is not the engine's work, so the peer also gets the simplest sufficient storage.
 
 use std::collections::VecDeque;
 
@@ -60,14 +60,16 @@ pub struct Lean {
 
 impl Lean {
     fn position(&self, index: u64) -> Result<usize> {
-        let position = index.checked_sub(self.before.0 + 1).ok_or(Error::Store(StorageError::Compacted))?;
+        let position =
+            index.checked_sub(self.before.0 + 1).ok_or(Error::Store(StorageError::Compacted))?;
         usize::try_from(position).map_err(|_| Error::Store(StorageError::Unavailable))
     }
 }
 
 impl Store for Lean {
     fn of_voters(ids: Vec<u64>) -> Self {
-        let state = RaftState { conf_state: ConfState::from((ids, Vec::new())), ..RaftState::default() };
+        let state =
+            RaftState { conf_state: ConfState::from((ids, Vec::new())), ..RaftState::default() };
         Self { state, before: (0, 0), entries: VecDeque::new() }
     }
 
@@ -99,7 +101,13 @@ impl Storage for Lean {
         Ok(self.state.clone())
     }
 
-    fn entries(&self, low: u64, high: u64, max: impl Into<Option<u64>>, _: GetEntriesContext) -> Result<Vec<Entry>> {
+    fn entries(
+        &self,
+        low: u64,
+        high: u64,
+        max: impl Into<Option<u64>>,
+        _: GetEntriesContext,
+    ) -> Result<Vec<Entry>> {
         let range = self.position(low)?..self.position(high)?;
         let mut entries = self.entries.range(range).cloned().collect();
         limit_size(&mut entries, max.into());

@@ -1,6 +1,8 @@
-//! Names every released path. An error here means that a user's program no longer compiles, so restore the item.
+//! Names every released path. An error here means that a user's program no longer compiles, so
+//! restore the item.
 //!
-//! `../write` generates the lists. Not here: the types of fields, of results, and of the arguments of plain functions.
+//! `../write` generates the lists. Not here: the types of fields, of results, and of the arguments
+//! of plain functions.
 
 #![allow(warnings, clippy::all, reason = "generated lines name deprecated items, and use nothing")]
 
@@ -25,7 +27,8 @@ macro_rules! module {
     };
 }
 
-/// A type has these methods and constants, implements these traits, and has no value outside of each pattern.
+/// A type has these methods and constants, implements these traits, and has no value outside of
+/// each pattern.
 macro_rules! of {
     (
         $type:ty [$($generics:tt)*] $(where[$($bounds:tt)*])?
@@ -64,7 +67,19 @@ include!("paths.in");
 include!("mutants.in");
 
 // The generator leaves these types out, because they have a private bound.
-of!(squall_sim::run::Run<S, A> [S: squall_sim::Subject, A: squall_sim::arena::Arena<squall_raft::Node<S::Machine>>]
+of!(squall_sim::run::Run<S, A> [
+    S: squall_sim::Subject, A: squall_sim::arena::Arena<squall_raft::Node<S::Machine>>
+]
     has[finish, is_over, now_ns, step, tried]);
 of!(squall_sim::run::clients::Client<S> [S: squall_sim::Subject]
-    has[close, is_asking, new, on_reminder, on_reply, on_wake, start, through_cluster_client, unanswered]);
+has[
+    close,
+    is_asking,
+    new,
+    on_reminder,
+    on_reply,
+    on_wake,
+    start,
+    through_cluster_client,
+    unanswered
+]);

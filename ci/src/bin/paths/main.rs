@@ -1,6 +1,8 @@
-//! Prints the list of `ci/released/paths`. Each argument is a folder with rustdoc's JSON of all crates of one release.
+//! Prints the list of `ci/released/paths`. Each argument is a folder with rustdoc's JSON of all
+//! crates of one release.
 //!
-//! Not here: making the JSON (`ci/released/paths/write`), and the macros that the list calls (`ci/released/paths/src/lib.rs`).
+//! Not here: making the JSON (`ci/released/paths/write`), and the macros that the list calls
+//! (`ci/released/paths/src/lib.rs`).
 //! Read next: `release`, `syntax`.
 
 mod release;
@@ -48,17 +50,23 @@ impl Lines {
         self.0.entry(start).or_default().entry(list).or_default().insert(word.to_owned());
     }
 
-    /// The result is `None`, here and below, if a user cannot write one of the types. That part is left out.
+    /// The result is `None`, here and below, if a user cannot write one of the types. That part is
+    /// left out.
     fn add_item(&mut self, syntax: &Syntax<'_>) -> Option<()> {
         let (kind, inner) = syntax.item.inner();
         let generics = &inner["generics"];
-        let name = format!("{}{}", syntax.name(&syntax.item.json["id"])?, syntax::arguments_of(generics));
+        let name =
+            format!("{}{}", syntax.name(&syntax.item.json["id"])?, syntax::arguments_of(generics));
         match kind {
             "struct" | "enum" => {
                 for block in syntax.item.all(&inner["impls"]) {
                     self.add_impl(syntax, block.inner().1);
                 }
-                self.add(format!("of!({name} {}", syntax.generics(&[generics], None)?), "matches", &pattern(syntax.item));
+                self.add(
+                    format!("of!({name} {}", syntax.generics(&[generics], None)?),
+                    "matches",
+                    &pattern(syntax.item),
+                );
             }
             "trait" => {
                 for member in syntax.item.all(&inner["items"]) {
@@ -73,7 +81,10 @@ impl Lines {
     fn add_impl(&mut self, syntax: &Syntax<'_>, block: &Value) -> Option<()> {
         let (generics, of_trait) = (&block["generics"], &block["trait"]);
         let short = text(&of_trait["path"]).rsplit("::").next()?;
-        if !block["blanket_impl"].is_null() || block["is_negative"] == true || UNSTABLE.contains(&short) {
+        if !block["blanket_impl"].is_null()
+            || block["is_negative"] == true
+            || UNSTABLE.contains(&short)
+        {
             return None;
         }
         let syntax = &Syntax { this: syntax.of_type(&block["for"])?, ..*syntax };
@@ -82,13 +93,17 @@ impl Lines {
         if block["is_synthetic"] == true {
             let own = &syntax.item.inner().1["generics"];
             scope["params"] = own["params"].clone();
-            scope["where_predicates"].as_array_mut()?.extend_from_slice(list(&own["where_predicates"]));
+            scope["where_predicates"]
+                .as_array_mut()?
+                .extend_from_slice(list(&own["where_predicates"]));
         }
         let start = format!("of!({} {}", syntax.this, syntax.generics(&[&scope], None)?);
         if of_trait.is_null() {
             for member in syntax.item.all(&block["items"]) {
                 let own = &member.inner().1["generics"];
-                if syntax::types_of(own).next().is_none() && list(&own["where_predicates"]).is_empty() {
+                if syntax::types_of(own).next().is_none()
+                    && list(&own["where_predicates"]).is_empty()
+                {
                     self.add(start.clone(), "has", member.name());
                 } else {
                     self.add_call(syntax, generics, None, member);
@@ -97,22 +112,38 @@ impl Lines {
         } else if short == "Deserialize" && list(&generics["params"]).len() == 1 {
             self.add(format!("of!({} []", syntax.this), "is", "DeserializeOwned");
         } else {
-            // The macro checks a bound in a function of its own, which cannot see the parameters of the block.
-            let bound = syntax.path(of_trait).filter(|bound| !bound.contains('<') || start.ends_with("[]"))?;
-            self.add(start, "is", &bound.replace("'_", "'static").replace("&'static ", "&").replace('&', "&'static "));
+            // The macro checks a bound in a function of its own, which cannot see the parameters of
+            // the block.
+            let bound = syntax
+                .path(of_trait)
+                .filter(|bound| !bound.contains('<') || start.ends_with("[]"))?;
+            self.add(
+                start,
+                "is",
+                &bound.replace("'_", "'static").replace("&'static ", "&").replace('&', "&'static "),
+            );
         }
         Some(())
     }
 
-    /// Generic methods and the items of traits cannot be named without types, so the line makes a call.
-    fn add_call(&mut self, syntax: &Syntax<'_>, outer: &Value, of_trait: Option<&str>, method: Item<'_>) -> Option<()> {
+    /// Generic methods and the items of traits cannot be named without types, so the line makes a
+    /// call.
+    fn add_call(
+        &mut self,
+        syntax: &Syntax<'_>,
+        outer: &Value,
+        of_trait: Option<&str>,
+        method: Item<'_>,
+    ) -> Option<()> {
         let (kind, function) = method.inner();
         let owner = of_trait.map_or(syntax.this.clone(), |name| format!("This as {name}"));
-        let named = syntax::types_of(&function["generics"]).filter(|name| !name.starts_with("impl "));
+        let named =
+            syntax::types_of(&function["generics"]).filter(|name| !name.starts_with("impl "));
         let types = syntax::enclosed("::<", &named.map(str::to_owned).collect::<Vec<_>>(), ">");
         let inputs = ('a'..).zip(list(&function["sig"]["inputs"]));
-        let inputs: Option<Vec<_>> =
-            inputs.map(|(name, input)| Some(format!("{name}: {}", syntax.of_type(&input[1])?))).collect();
+        let inputs: Option<Vec<_>> = inputs
+            .map(|(name, input)| Some(format!("{name}: {}", syntax.of_type(&input[1])?)))
+            .collect();
         let generics = syntax.generics(&[outer, &function["generics"]], of_trait)?;
         let path = format!("<{owner}>::{}{types}", method.name());
         let callee = match kind {
@@ -140,7 +171,8 @@ impl Lines {
     }
 }
 
-/// A pattern with all public variants and fields. It is exhaustive wherever a user's pattern can be.
+/// A pattern with all public variants and fields. It is exhaustive wherever a user's pattern can
+/// be.
 fn pattern(item: Item<'_>) -> String {
     let (kind, inner) = item.inner();
     let is_open = list(&item.json["attrs"]).iter().any(|attribute| attribute == "non_exhaustive");
@@ -151,8 +183,10 @@ fn pattern(item: Item<'_>) -> String {
     }
     let name = if kind == "struct" { "Self".to_owned() } else { format!("Self::{}", item.name()) };
     let (form, body) = variant(&inner["kind"]);
-    let is_open = is_open || body["has_stripped_fields"] == true || list(body).contains(&Value::Null);
-    let fields = item.all(body.get("fields").unwrap_or(body)).map(|field| format!("{}: _", field.name()));
+    let is_open =
+        is_open || body["has_stripped_fields"] == true || list(body).contains(&Value::Null);
+    let fields =
+        item.all(body.get("fields").unwrap_or(body)).map(|field| format!("{}: _", field.name()));
     let fields: Vec<_> = fields.chain(is_open.then(|| "..".to_owned())).collect();
     match form {
         "tuple" if !is_open => format!("{name}({})", vec!["_"; fields.len()].join(", ")),

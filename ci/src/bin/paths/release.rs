@@ -6,7 +6,8 @@ use std::fs;
 use serde_json::Value;
 
 /// Users name these crates. Other crates count only as far as these re-export them.
-const PUBLIC: [&str; 5] = ["squall_checkers", "squall_ctl", "squall_raft", "squall_services", "squall_sim"];
+const PUBLIC: [&str; 5] =
+    ["squall_checkers", "squall_ctl", "squall_raft", "squall_services", "squall_sim"];
 
 /// Rustdoc's JSON is unstable. With another format, parts could be left out silently.
 const FORMAT: u64 = 57;
@@ -30,7 +31,11 @@ impl Release {
         for file in fs::read_dir(folder)? {
             let json: Value = serde_json::from_slice(&fs::read(file?.path())?)?;
             if json["format_version"] != FORMAT {
-                return Err(format!("{folder}: found format {}, expected {FORMAT}", json["format_version"]).into());
+                return Err(format!(
+                    "{folder}: found format {}, expected {FORMAT}",
+                    json["format_version"]
+                )
+                .into());
             }
             crates.push(json);
         }
@@ -73,9 +78,13 @@ impl<'a> Item<'a> {
     pub fn find(self, id: &Value) -> Option<Self> {
         self.release.item(self.home, &id.to_string()).or_else(|| {
             let origin = self.origin(id);
-            let home = self.release.0.iter().find(|home| home["index"][home["root"].to_string()]["name"] == origin["path"][0])?;
+            let home = self.release.0.iter().find(|home| {
+                home["index"][home["root"].to_string()]["name"] == origin["path"][0]
+            })?;
             let mut paths = home["paths"].as_object()?.iter();
-            let (id, _) = paths.find(|(_, other)| other["path"] == origin["path"] && other["kind"] == origin["kind"])?;
+            let (id, _) = paths.find(|(_, other)| {
+                other["path"] == origin["path"] && other["kind"] == origin["kind"]
+            })?;
             self.release.item(home, id)
         })
     }
@@ -89,7 +98,9 @@ impl<'a> Item<'a> {
         for child in self.all(inner.get("variants").unwrap_or(&inner["items"])) {
             let (name, item) = match child.inner() {
                 ("use", import) if import["is_glob"] == true => {
-                    self.find(&import["id"]).expect("globs name our own modules").walk(prefix, paths);
+                    self.find(&import["id"])
+                        .expect("globs name our own modules")
+                        .walk(prefix, paths);
                     continue;
                 }
                 ("use", import) => (text(&import["name"]), self.find(&import["id"])),
@@ -114,5 +125,7 @@ pub fn list(json: &Value) -> &[Value] {
 
 /// The name and the content of an enum's variant.
 pub fn variant(json: &Value) -> (&str, &Value) {
-    json.as_object().and_then(|object| object.iter().next()).map_or((text(json), &Value::Null), |(name, content)| (name, content))
+    json.as_object()
+        .and_then(|object| object.iter().next())
+        .map_or((text(json), &Value::Null), |(name, content)| (name, content))
 }

@@ -37,7 +37,8 @@ pub(super) struct Cluster {
     /// The address of any member, or several with commas between them.
     #[arg(long, global = true, value_name = "HOST:PORT")]
     pub at: Vec<String>,
-    /// The time limit, such as 500ms, 30s or 5m [default: 30s, or 60 election timeouts if that is more].
+    /// The time limit, such as 500ms, 30s or 5m [default: 30s, or 60 election timeouts if that is
+    /// more].
     #[arg(long, global = true, value_name = "T", value_parser = time)]
     pub timeout: Option<Duration>,
     /// For TLS: the certificates of the cluster's CA, in PEM.
@@ -97,7 +98,9 @@ pub(super) enum Online {
         member: String,
     },
     /// Put the node at an address in the place of a member, in one change.
-    #[command(after_help = "Example:\n  squallctl replace 10.0.0.6:7000 10.0.0.7:7000 --at 10.0.0.4:7000")]
+    #[command(
+        after_help = "Example:\n  squallctl replace 10.0.0.6:7000 10.0.0.7:7000 --at 10.0.0.4:7000"
+    )]
     Replace {
         /// The id or address of the old member.
         member: String,
@@ -126,11 +129,18 @@ pub(super) enum Online {
 
 /// A time above zero. A number without a unit stands for seconds.
 fn time(text: &str) -> Result<Duration, String> {
-    let (number, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len()));
+    let (number, unit) =
+        text.split_at(text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len()));
     let units_ms = [("ms", 1), ("", 1_000), ("s", 1_000), ("m", 60_000), ("h", 3_600_000)];
     let unit_ms = units_ms.into_iter().find(|(name, _)| *name == unit).map(|(_, ms)| ms);
-    let ms = number.parse::<u32>().ok().filter(|number| *number > 0).zip(unit_ms).map(|(number, ms)| u64::from(number) * ms);
-    ms.map(Duration::from_millis).ok_or_else(|| format!("found {text:?}, expected a time such as 500ms, 30s or 5m"))
+    let ms = number
+        .parse::<u32>()
+        .ok()
+        .filter(|number| *number > 0)
+        .zip(unit_ms)
+        .map(|(number, ms)| u64::from(number) * ms);
+    ms.map(Duration::from_millis)
+        .ok_or_else(|| format!("found {text:?}, expected a time such as 500ms, 30s or 5m"))
 }
 
 #[cfg(test)]
@@ -145,7 +155,10 @@ mod tests {
     #[test]
     fn a_time_has_a_unit_or_is_in_seconds() {
         let ms = |text| time(text).ok().map(|time| time.as_millis());
-        assert_eq!(["500ms", "2s", "2", "5m", "1h"].map(ms), [500, 2_000, 2_000, 300_000, 3_600_000].map(Some));
+        assert_eq!(
+            ["500ms", "2s", "2", "5m", "1h"].map(ms),
+            [500, 2_000, 2_000, 300_000, 3_600_000].map(Some)
+        );
         assert_eq!(["", "0", "s", "-1", "1.5s", "2 s", "99999999999h"].map(ms), [None; 7]);
     }
 }

@@ -19,8 +19,9 @@ use crate::wal::new_folder;
 use crate::{Refused, shell, terminal};
 
 /// The reason why a backup that had begun did not end.
-const SNAPSHOT_LOST: &str = "the snapshot was lost while it was read: it is damaged, or its member has replaced it after a \
-                             restart, for lack of room, or because it runs a release up to 0.1.3";
+const SNAPSHOT_LOST: &str = "the snapshot was lost while it was read: it is damaged, or its member \
+                             has replaced it after a restart, for lack of room, or because it runs \
+                             a release up to 0.1.3";
 
 /// A member may lose the snapshot while it is read. The backup then begins again, so often at most.
 const ATTEMPTS: u32 = 3;
@@ -54,8 +55,12 @@ pub(super) async fn backup(client: &Client, file: &Path) -> Result<Report, Stop>
     }
     let (index, bytes) = written?;
     draft.publish(file)?;
-    let text = format!("{} has everything up to entry {index}, in {bytes} bytes", shell::quoted(file));
-    Ok(Report::done(text, json!({ "file": file.display().to_string(), "index": index.0, "bytes": bytes })))
+    let text =
+        format!("{} has everything up to entry {index}, in {bytes} bytes", shell::quoted(file));
+    Ok(Report::done(
+        text,
+        json!({ "file": file.display().to_string(), "index": index.0, "bytes": bytes }),
+    ))
 }
 
 const fn lacks_snapshot<T>(result: &Result<T, Stop>) -> bool {
@@ -74,7 +79,8 @@ async fn download(client: &Client, draft: &Draft) -> Result<(LogIndex, u64), Sto
     Ok((backup.index(), bytes))
 }
 
-/// The file `NAME.unfinished`, which one job holds by a lock. It is removed with this value, unless it has got its name.
+/// The file `NAME.unfinished`, which one job holds by a lock. It is removed with this value, unless
+/// it has got its name.
 struct Draft {
     path: PathBuf,
     file: File,
@@ -87,17 +93,22 @@ impl Draft {
         path.push(".unfinished");
         let path = PathBuf::from(path);
 
-        // A draft that was left here may be open to others, so it is removed. Dropping it does that under its lock.
+        // A draft that was left here may be open to others, so it is removed. Dropping it does that
+        // under its lock.
         match private::file().open(&path) {
             Ok(left) => drop(Self::lock(&path, left)?),
             // Another job may be making its draft just now.
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             Err(_) => drop(fs::remove_file(&path)),
         }
-        let draft = Self::lock(&path, private::file().create_new(true).open(&path).map_err(about(&path))?)?;
+        let draft =
+            Self::lock(&path, private::file().create_new(true).open(&path).map_err(about(&path))?)?;
         // Only now can no other job give its draft this name.
         if backup.symlink_metadata().is_ok() {
-            return Err(Refused(format!("{}: found it there already, expected the name of a new file", shell::quoted(backup))));
+            return Err(Refused(format!(
+                "{}: found it there already, expected the name of a new file",
+                shell::quoted(backup)
+            )));
         }
         Ok(draft)
     }
@@ -114,8 +125,13 @@ impl Draft {
         if !is_at(&self.file, &self.path) {
             return Err(taken(&self.path));
         }
-        let folder = backup.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
-        fs::rename(&self.path, backup).and_then(|()| File::open(folder)?.sync_all()).map_err(about(backup))
+        let folder = backup
+            .parent()
+            .filter(|folder| !folder.as_os_str().is_empty())
+            .unwrap_or(Path::new("."));
+        fs::rename(&self.path, backup)
+            .and_then(|()| File::open(folder)?.sync_all())
+            .map_err(about(backup))
     }
 }
 
@@ -129,12 +145,16 @@ impl Drop for Draft {
 
 /// Returns whether a path still leads to an open file.
 fn is_at(file: &File, path: &Path) -> bool {
-    let identity = |found: io::Result<fs::Metadata>| found.ok().map(|found| (found.dev(), found.ino()));
+    let identity =
+        |found: io::Result<fs::Metadata>| found.ok().map(|found| (found.dev(), found.ino()));
     identity(file.metadata()).is_some_and(|own| Some(own) == identity(path.metadata()))
 }
 
 fn taken(draft: &Path) -> Refused {
-    Refused(format!("{}: found another backup at work on it, expected a name for each job", shell::quoted(draft)))
+    Refused(format!(
+        "{}: found another backup at work on it, expected a name for each job",
+        shell::quoted(draft)
+    ))
 }
 
 /// A file that shows how much of it was read.
@@ -150,8 +170,9 @@ pub(super) fn restore(file: &Path, out: &Path) -> Result<Report, Refused> {
     let backup = Counted(File::open(file).map_err(about(file))?, 0);
     new_folder::check(out)?;
     let restored = new_folder::write(out, |folder| {
-        handle::restore(backup, folder)
-            .map_err(|failure| Refused(format!("{}: {failure}; nothing was written", shell::quoted(file))))
+        handle::restore(backup, folder).map_err(|failure| {
+            Refused(format!("{}: {failure}; nothing was written", shell::quoted(file)))
+        })
     })?;
     let (cluster, node, index) = (restored.cluster, restored.node, restored.index);
     let text = format!(

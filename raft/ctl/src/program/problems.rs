@@ -14,10 +14,20 @@ const KEEP_BOTH: &str = "stop the clients, and keep all folders until you have c
 
 /// All problems, the gravest first.
 pub(super) fn all(statuses: &Statuses) -> Vec<String> {
-    let parts =
-        [other_clusters(statuses), copies(statuses), of_members(statuses), broken_links(statuses), of_addresses(statuses)];
+    let parts = [
+        other_clusters(statuses),
+        copies(statuses),
+        of_members(statuses),
+        broken_links(statuses),
+        of_addresses(statuses),
+    ];
     let mut said = BTreeSet::new();
-    parts.into_iter().flatten().chain(lost_quorum(statuses)).filter(|line| said.insert(line.clone())).collect()
+    parts
+        .into_iter()
+        .flatten()
+        .chain(lost_quorum(statuses))
+        .filter(|line| said.insert(line.clone()))
+        .collect()
 }
 
 /// The problems for which a call may be waiting.
@@ -27,7 +37,8 @@ pub(super) fn of_members(statuses: &Statuses) -> Vec<String> {
     for Row { id, status, .. } in statuses.rows() {
         match status {
             Err(why) if has_leader => problems.push(format!(
-                "node {id} does not answer: {why}; start it, or if it is lost for ever, run `squallctl remove {id}`"
+                "node {id} does not answer: {why}; start it, or if it is lost for ever, run \
+                 `squallctl remove {id}`"
             )),
             Err(why) => problems.push(format!("node {id} does not answer: {why}")),
             Ok(Status { halted: Some(reason), .. }) => problems.push(reason.clone()),
@@ -38,7 +49,9 @@ pub(super) fn of_members(statuses: &Statuses) -> Vec<String> {
                 // Newer members compare their states, and report a difference as a problem.
                 let others = status.members.iter().filter(|_| status.start.is_none());
                 for (other, at) in others.filter_map(|other| Some((other.id, other.differs_at?))) {
-                    problems.push(format!("the state of node {id} differs from that of node {other} at entry {at}"));
+                    problems.push(format!(
+                        "the state of node {id} differs from that of node {other} at entry {at}"
+                    ));
                 }
             }
         }
@@ -47,15 +60,29 @@ pub(super) fn of_members(statuses: &Statuses) -> Vec<String> {
     problems
 }
 
-/// The members that run, and cannot connect to each other. That may do no harm until the leader fails.
+/// The members that run, and cannot connect to each other. That may do no harm until the leader
+/// fails.
 pub(super) fn broken_links(statuses: &Statuses) -> Vec<String> {
-    let running = Vec::from_iter(statuses.rows().into_iter().filter_map(|row| row.status.ok().filter(|it| it.role.is_some())));
-    let is_cut =
-        |from: &Status, to: &Status| from.member(to.id).and_then(|to| to.breaker).is_some_and(|it| it != Breaker::Closed);
-    let pairs = running.iter().flat_map(|one| running.iter().filter(|other| one.id < other.id).map(move |other| (one, other)));
+    let running = Vec::from_iter(
+        statuses
+            .rows()
+            .into_iter()
+            .filter_map(|row| row.status.ok().filter(|it| it.role.is_some())),
+    );
+    let is_cut = |from: &Status, to: &Status| {
+        from.member(to.id).and_then(|to| to.breaker).is_some_and(|it| it != Breaker::Closed)
+    };
+    let pairs = running.iter().flat_map(|one| {
+        running.iter().filter(|other| one.id < other.id).map(move |other| (one, other))
+    });
     pairs
         .filter(|(one, other)| is_cut(one, other) || is_cut(other, one))
-        .map(|(one, other)| format!("nodes {} and {} have no connection; their logs name the cause", one.id, other.id))
+        .map(|(one, other)| {
+            format!(
+                "nodes {} and {} have no connection; their logs name the cause",
+                one.id, other.id
+            )
+        })
         .collect()
 }
 
@@ -67,11 +94,12 @@ fn reported(statuses: &Statuses) -> Vec<String> {
             reporters.entry((problem.kind, &problem.text)).or_default().insert(status.id);
         }
     }
-    let lines =
-        reporters.into_iter().map(|((_, text), nodes)| match &Vec::from_iter(nodes.iter().map(ToString::to_string))[..] {
+    let lines = reporters.into_iter().map(|((_, text), nodes)| {
+        match &Vec::from_iter(nodes.iter().map(ToString::to_string))[..] {
             [one] => format!("node {one} reports: {text}"),
             several => format!("nodes {} report: {text}", several.join(", ")),
-        });
+        }
+    });
     lines.collect()
 }
 
@@ -88,12 +116,23 @@ fn other_clusters(statuses: &Statuses) -> Vec<String> {
         }
     }
     let side = |nodes: &[&(String, Status)]| {
-        format!("cluster {} at {}", nodes[0].1.cluster, Vec::from_iter(nodes.iter().copied().map(place)).join(", "))
+        format!(
+            "cluster {} at {}",
+            nodes[0].1.cluster,
+            Vec::from_iter(nodes.iter().copied().map(place)).join(", ")
+        )
     };
     let lines = clusters.iter().skip(1).map(|other| {
-        let twice = if other[0].1.cluster == clusters[0][0].1.cluster { " that were bootstrapped with one id" } else { "" };
+        let twice = if other[0].1.cluster == clusters[0][0].1.cluster {
+            " that were bootstrapped with one id"
+        } else {
+            ""
+        };
         let (ours, other) = (side(&clusters[0]), side(other));
-        format!("split: found two clusters{twice}, expected one: {ours}, and {other}; if these addresses are right, {KEEP_BOTH}")
+        format!(
+            "split: found two clusters{twice}, expected one: {ours}, and {other}; if these \
+             addresses are right, {KEEP_BOTH}"
+        )
     });
     lines.collect()
 }
@@ -103,33 +142,53 @@ fn copies(statuses: &Statuses) -> Vec<String> {
     statuses.ours().for_each(|heard| places.entry(heard.1.id).or_default().push(place(heard)));
     let copied = places.into_iter().filter(|(_, places)| places.len() > 1);
     copied
-        .map(|(id, at)| format!("split: found copies of node {id} at {}, expected one; {KEEP_BOTH}", at.join(" and ")))
+        .map(|(id, at)| {
+            format!(
+                "split: found copies of node {id} at {}, expected one; {KEEP_BOTH}",
+                at.join(" and ")
+            )
+        })
         .collect()
 }
 
 /// The addresses that lead to no member.
 fn of_addresses(statuses: &Statuses) -> Vec<String> {
     let rows = statuses.rows();
-    let is_said =
-        |at: &str, why: &str| rows.iter().any(|row| row.status.as_ref().is_err_and(|said| row.address == at || said == why));
+    let is_said = |at: &str, why: &str| {
+        rows.iter()
+            .any(|row| row.status.as_ref().is_err_and(|said| row.address == at || said == why))
+    };
     let silent = statuses.silent.iter().filter(|(at, why)| !is_said(at, why));
-    let outside = statuses.ours().filter(|(_, status)| rows.iter().all(|row| row.id != status.id)).map(|(at, status)| {
-        let why = if status.is_removed { "it was removed" } else { "it has not joined yet, or was removed" };
-        format!("node {} at {at} is no member: {}", status.id, status.halted.as_deref().unwrap_or(why))
-    });
+    let outside = statuses
+        .ours()
+        .filter(|(_, status)| rows.iter().all(|row| row.id != status.id))
+        .map(|(at, status)| {
+            let why = if status.is_removed {
+                "it was removed"
+            } else {
+                "it has not joined yet, or was removed"
+            };
+            format!(
+                "node {} at {at} is no member: {}",
+                status.id,
+                status.halted.as_deref().unwrap_or(why)
+            )
+        });
     silent.map(|(at, why)| format!("no member answers at {at}: {why}")).chain(outside).collect()
 }
 
 /// A halted member counts as present, because its halt names a remedy that loses nothing.
 fn lost_quorum(statuses: &Statuses) -> Option<String> {
-    let view = statuses.view().filter(|_| statuses.ours().all(|(_, status)| status.leader.is_none()))?;
+    let view =
+        statuses.view().filter(|_| statuses.ours().all(|(_, status)| status.leader.is_none()))?;
     let mut voters = statuses.rows();
     voters.retain(|row| view.member(row.id).is_some_and(|member| member.kind != Kind::Learner));
     let (present, all) = (voters.iter().filter(|row| row.status.is_ok()).count(), voters.len());
     (all > 0 && present <= all / 2).then(|| {
         format!(
-            "no quorum: found {present} of {all} voters, expected {}; give `--at` all addresses, or start the others with their folders. If those are lost for \
-             ever, the last resort is `squallctl wal revive` on a survivor's folder, which may lose the latest writes",
+            "no quorum: found {present} of {all} voters, expected {}; give `--at` all addresses, \
+             or start the others with their folders. If those are lost for ever, the last resort \
+             is `squallctl wal revive` on a survivor's folder, which may lose the latest writes",
             all / 2 + 1
         )
     })
@@ -155,7 +214,8 @@ mod tests {
         let (_, members) = Raft::<Nothing>::cluster_in_memory(1).await.unwrap();
         members[0].apply(()).await.unwrap();
         let mut status = members[0].status();
-        (status.cluster, status.id, status.origin, status.start) = (ClusterId(7), NodeId(id), None, None);
+        (status.cluster, status.id, status.origin, status.start) =
+            (ClusterId(7), NodeId(id), None, None);
         (status.members[0].id, status.members[0].address) = (NodeId(id), Some(address.to_owned()));
         status
     }

@@ -17,10 +17,11 @@ pub(super) fn of_all(statuses: &Statuses, own: Option<String>) -> Report {
     let problems = Vec::from_iter(problems::all(statuses).into_iter().chain(own));
     let row = |Row { id, address, status }: &Row<'_>| {
         let (seen, status) = (any.and_then(|any| any.member(*id)), status.as_ref().ok());
-        let role = status.map_or("silent".to_owned(), |status| match (&status.halted, status.role) {
-            (Some(_), _) => "halted".to_owned(),
-            (None, role) => role.map_or("starting".to_owned(), |role| role.to_string()),
-        });
+        let role =
+            status.map_or("silent".to_owned(), |status| match (&status.halted, status.role) {
+                (Some(_), _) => "halted".to_owned(),
+                (None, role) => role.map_or("starting".to_owned(), |role| role.to_string()),
+            });
         vec![
             id.to_string(),
             cell(status.and_then(|status| status.name.as_ref())),
@@ -36,14 +37,25 @@ pub(super) fn of_all(statuses: &Statuses, own: Option<String>) -> Report {
             cell(status.and_then(|status| status.cluster_version)),
         ]
     };
-    let head = ["ID", "NAME", "ADDRESS", "KIND", "ROLE", "TERM", "COMMIT", "APPLIED", "SNAPSHOT", "LAG", "VERSION", "WRITES"];
+    let head = [
+        "ID", "NAME", "ADDRESS", "KIND", "ROLE", "TERM", "COMMIT", "APPLIED", "SNAPSHOT", "LAG",
+        "VERSION", "WRITES",
+    ];
     let machine = any.and_then(|any| any.machine.as_ref());
-    let title =
-        format!("cluster {}{}", cell(any.map(|any| any.cluster)), machine.map(|name| format!(" of {name}")).unwrap_or_default());
+    let title = format!(
+        "cluster {}{}",
+        cell(any.map(|any| any.cluster)),
+        machine.map(|name| format!(" of {name}")).unwrap_or_default()
+    );
     let verdict = if problems.is_empty() { "no problems".to_owned() } else { problems.join("\n") };
     let object = |Row { id, address, status }: &Row<'_>| {
         let error = status.as_ref().err().map(ToString::to_string);
-        json!({ "id": id.0, "address": address, "status": status.as_ref().ok().copied().map(status_json), "error": error })
+        json!({
+            "id": id.0,
+            "address": address,
+            "status": status.as_ref().ok().copied().map(status_json),
+            "error": error
+        })
     };
     Report {
         text: format!("{title}\n{}\n{verdict}", table(&head, answers.iter().map(row))),
@@ -70,7 +82,10 @@ pub(super) fn members(members: &[Member]) -> Report {
             cell(member.breaker),
         ]
     };
-    let text = table(&["ID", "ADDRESS", "KIND", "LAG", "LAST CONTACT", "BREAKER"], members.iter().map(row));
+    let text = table(
+        &["ID", "ADDRESS", "KIND", "LAG", "LAST CONTACT", "BREAKER"],
+        members.iter().map(row),
+    );
     Report::done(text, json!({ "members": Vec::from_iter(members.iter().map(member_json)) }))
 }
 
@@ -78,12 +93,19 @@ pub(super) fn members(members: &[Member]) -> Report {
 pub(super) async fn progress(client: &Client) -> String {
     let statuses = Statuses::of_members(client).await;
     let mut parts = problems::of_members(&statuses);
-    for member in statuses.leader().iter().flat_map(|leader| &leader.members).filter(|member| member.kind == Kind::Learner) {
+    for member in statuses
+        .leader()
+        .iter()
+        .flat_map(|leader| &leader.members)
+        .filter(|member| member.kind == Kind::Learner)
+    {
         parts.extend(member.lag.map(|lag| format!("node {} lacks {lag} entries", member.id)));
     }
     for (_, status) in &statuses.heard {
         parts.extend(
-            status.snapshot_bytes_done.map(|bytes| format!("node {} is at {} MiB of a snapshot", status.id, bytes >> 20)),
+            status
+                .snapshot_bytes_done
+                .map(|bytes| format!("node {} is at {} MiB of a snapshot", status.id, bytes >> 20)),
         );
     }
     if parts.is_empty() { "all members answer".to_owned() } else { parts.join("; ") }
@@ -104,7 +126,10 @@ fn status_json(status: &Status) -> Value {
         "halted": status.halted,
         "version": status.version,
         "cluster_version": status.cluster_version,
-        "problems": Vec::from_iter(status.problems.iter().map(|problem| json!({ "kind": problem.kind.name(), "text": problem.text }))),
+        "problems": Vec::from_iter(
+            status.problems.iter()
+                .map(|problem| json!({ "kind": problem.kind.name(), "text": problem.text }))
+        ),
     })
 }
 
@@ -114,7 +139,8 @@ fn member_json(member: &Member) -> Value {
         "address": member.address,
         "kind": member.kind.to_string(),
         "lag": member.lag,
-        "last_contact_ms": member.last_contact.map(|span| u64::try_from(span.as_millis()).unwrap_or(u64::MAX)),
+        "last_contact_ms":
+            member.last_contact.map(|span| u64::try_from(span.as_millis()).unwrap_or(u64::MAX)),
         "breaker": member.breaker.map(|breaker| breaker.to_string()),
         "differs_at": member.differs_at.map(|index| index.0),
     })
@@ -125,10 +151,15 @@ fn cell(value: Option<impl ToString>) -> String {
 }
 
 fn table(head: &[&str], rows: impl Iterator<Item = Vec<String>>) -> String {
-    let rows = Vec::from_iter([Vec::from_iter(head.iter().map(ToString::to_string))].into_iter().chain(rows));
-    let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or_default();
+    let rows = Vec::from_iter(
+        [Vec::from_iter(head.iter().map(ToString::to_string))].into_iter().chain(rows),
+    );
+    let width = |column: usize| {
+        rows.iter().map(|row| row[column].chars().count()).max().unwrap_or_default()
+    };
     let line = |row: &Vec<String>| {
-        let cells = row.iter().enumerate().map(|(column, cell)| format!("{cell:0$}  ", width(column)));
+        let cells =
+            row.iter().enumerate().map(|(column, cell)| format!("{cell:0$}  ", width(column)));
         String::from_iter(cells).trim_end().to_owned()
     };
     Vec::from_iter(rows.iter().map(line)).join("\n")

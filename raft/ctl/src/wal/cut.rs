@@ -1,10 +1,12 @@
-//! The folder `cut-<n>`: copies of all data that a repair removes or overwrites, and a text with the reasons.
+//! The folder `cut-<n>`: copies of all data that a repair removes or overwrites, and a text with
+//! the reasons.
 //!
-//! All copies are durable before the first change. So a full disk is reported before anything has changed. If a repair is
-//! interrupted, each byte still exists in at least one place. The next repair makes a new folder.
+//! All copies are durable before the first change. So a full disk is reported before anything has
+//! changed. If a repair is interrupted, each byte still exists in at least one place. The next
+//! repair makes a new folder.
 //!
-//! Files that are removed as a whole are linked, which costs no space. If links are impossible, as between two
-//! volumes, the files are copied.
+//! Files that are removed as a whole are linked, which costs no space. If links are impossible, as
+//! between two volumes, the files are copied.
 
 use std::ffi::OsStr;
 use std::fs::{self, File};
@@ -54,14 +56,23 @@ impl Cut {
             let path = above.join(format!("cut-{number}"));
             match private::folder().create(&path) {
                 Ok(()) => {
-                    let why = format!("Taken out of {} by `{} wal repair`.\n", log.display(), shell::command());
+                    let why = format!(
+                        "Taken out of {} by `{} wal repair`.\n",
+                        log.display(),
+                        shell::command()
+                    );
                     return Ok(Self { log: log.to_owned(), path, why });
                 }
                 Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
                 Err(error) => return at(&path, Err(error)),
             }
         }
-        at(above, Err(io::Error::other(format!("found cut-1 to cut-{CUTS_MAX}, expected a number that is free"))))
+        at(
+            above,
+            Err(io::Error::other(format!(
+                "found cut-1 to cut-{CUTS_MAX}, expected a number that is free"
+            ))),
+        )
     }
 
     pub fn path(&self) -> &Path {
@@ -83,13 +94,21 @@ impl Cut {
     }
 
     /// Keeps a part of a file.
-    pub fn keep_part(&mut self, source: &Path, part: &Range<u64>, why: &str) -> Result<(), NotKept> {
+    pub fn keep_part(
+        &mut self,
+        source: &Path,
+        part: &Range<u64>,
+        why: &str,
+    ) -> Result<(), NotKept> {
         let name = source.file_name().unwrap_or(source.as_os_str()).display();
         let copy = format!("{name}{FROM}{}", part.start);
         let target = self.path.join(&copy);
         at(&target, copy_part(source, &target, part))?;
         let bytes = part.end - part.start;
-        self.why += &format!("\n{copy}: {bytes} bytes of {name} from byte {} on, which were overwritten\n  {why}\n", part.start);
+        self.why += &format!(
+            "\n{copy}: {bytes} bytes of {name} from byte {} on, which were overwritten\n  {why}\n",
+            part.start
+        );
         Ok(())
     }
 
@@ -102,7 +121,8 @@ impl Cut {
         });
         at(&path, written)?;
         let below = self.path.join(BELOW);
-        let folders = [below.is_dir().then_some(below.as_path()), Some(&self.path), self.path.parent()];
+        let folders =
+            [below.is_dir().then_some(below.as_path()), Some(&self.path), self.path.parent()];
         folders.into_iter().flatten().try_for_each(|folder| at(folder, sync(folder)))
     }
 
@@ -117,10 +137,11 @@ fn at<T>(path: &Path, result: io::Result<T>) -> Result<T, NotKept> {
     result.map_err(|source| NotKept { path: path.to_owned(), source })
 }
 
-/// Returns whether the name of a log's file has another meaning beside the copies: that of a file that a repair makes, or
-/// of one in the server's folder.
+/// Returns whether the name of a log's file has another meaning beside the copies: that of a file
+/// that a repair makes, or of one in the server's folder.
 fn is_taken(name: &OsStr) -> bool {
-    [WHY, BELOW, "boot", "boot.new"].iter().any(|taken| name == *taken) || name.to_string_lossy().contains(FROM)
+    [WHY, BELOW, "boot", "boot.new"].iter().any(|taken| name == *taken)
+        || name.to_string_lossy().contains(FROM)
 }
 
 fn sync(path: &Path) -> io::Result<()> {
@@ -149,7 +170,8 @@ fn keep(source: &Path, target: &Path) -> io::Result<()> {
     }
 }
 
-/// Copies a part of a file. Long runs of zeros are not written, so that reserved space takes no space in the copy.
+/// Copies a part of a file. Long runs of zeros are not written, so that reserved space takes no
+/// space in the copy.
 pub(super) fn copy_part(source: &Path, target: &Path, part: &Range<u64>) -> io::Result<()> {
     let source = File::open(source)?;
     let mut target = private::file().create_new(true).open(target)?;

@@ -14,7 +14,8 @@ pub(crate) fn about(path: &Path) -> impl FnOnce(io::Error) -> Refused {
     move |error| Refused(format!("{}: {error}", shell::quoted(path)))
 }
 
-/// Prints to standard output and ignores errors, because a repair must continue even if its output fails.
+/// Prints to standard output and ignores errors, because a repair must continue even if its output
+/// fails.
 pub(super) fn say(text: &str) {
     let _ = io::stdout().lock().write_all(shown::text(format_args!("{text}")).as_bytes());
 }
@@ -41,10 +42,14 @@ pub(super) fn of_log(log: &Path, error: &StoreError) -> String {
     in_log(log, error.file().map(|file| &*file.0), &error.to_string())
 }
 
-/// An error about a log. It begins with the path of the log, or of the file in it that the error names.
+/// An error about a log. It begins with the path of the log, or of the file in it that the error
+/// names.
 pub(super) fn in_log(log: &Path, file: Option<&str>, error: &str) -> String {
     let rest = file.and_then(|file| Some((file, error.strip_prefix(file)?)));
-    rest.map_or_else(|| format!("{}: {error}", shell::quoted(log)), |(file, rest)| shell::quoted(log.join(file)) + rest)
+    rest.map_or_else(
+        || format!("{}: {error}", shell::quoted(log)),
+        |(file, rest)| shell::quoted(log.join(file)) + rest,
+    )
 }
 
 /// The refusal of a folder that a server uses.

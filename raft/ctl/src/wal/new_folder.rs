@@ -1,7 +1,7 @@
 //! The folder of a new cluster's first member, for `wal revive` and `restore`.
 //!
-//! It is written in a subfolder, and gets its log when everything in it is durable. So an interrupted command leaves no folder that
-//! looks complete.
+//! It is written in a subfolder, and gets its log when everything in it is durable. So an
+//! interrupted command leaves no folder that looks complete.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
@@ -33,7 +33,9 @@ pub(crate) fn check(out: &Path) -> Result<(), Refused> {
 }
 
 fn has_files(folder: &Path, except: &[&str]) -> io::Result<bool> {
-    let is_used = |entry: fs::DirEntry| !except.iter().chain(&["lost+found"]).any(|name| entry.file_name() == *name);
+    let is_used = |entry: fs::DirEntry| {
+        !except.iter().chain(&["lost+found"]).any(|name| entry.file_name() == *name)
+    };
     Ok(fs::read_dir(folder)?.flatten().any(is_used))
 }
 
@@ -43,8 +45,14 @@ pub(super) fn not_empty(out: &Path, found: &str) -> Refused {
 
 /// Takes the new folder for this command alone. Another one may have used it since it was checked.
 fn claim(out: &Path) -> Result<(), Refused> {
-    match private::folder().recursive(true).create(out).and_then(|()| private::folder().create(out.join(DRAFT))) {
-        Err(error) if error.kind() == ErrorKind::AlreadyExists => return Err(not_empty(out, "files in it")),
+    match private::folder()
+        .recursive(true)
+        .create(out)
+        .and_then(|()| private::folder().create(out.join(DRAFT)))
+    {
+        Err(error) if error.kind() == ErrorKind::AlreadyExists => {
+            return Err(not_empty(out, "files in it"));
+        }
         made => made.map_err(messages::about(out))?,
     }
     if has_files(out, &[DRAFT]).unwrap_or(true) {
@@ -55,7 +63,10 @@ fn claim(out: &Path) -> Result<(), Refused> {
 }
 
 /// Makes the folder, and lets `fill` write its log. After an error, nothing is left of it.
-pub(crate) fn write<T>(out: &Path, fill: impl FnOnce(Folder) -> Result<T, Refused>) -> Result<T, Refused> {
+pub(crate) fn write<T>(
+    out: &Path,
+    fill: impl FnOnce(Folder) -> Result<T, Refused>,
+) -> Result<T, Refused> {
     let was_there = out.exists();
     claim(out)?;
     write_claimed(out, fill).inspect_err(|_| {
@@ -69,7 +80,10 @@ pub(crate) fn write<T>(out: &Path, fill: impl FnOnce(Folder) -> Result<T, Refuse
     })
 }
 
-fn write_claimed<T>(out: &Path, fill: impl FnOnce(Folder) -> Result<T, Refused>) -> Result<T, Refused> {
+fn write_claimed<T>(
+    out: &Path,
+    fill: impl FnOnce(Folder) -> Result<T, Refused>,
+) -> Result<T, Refused> {
     let draft = out.join(DRAFT);
     let written = fill(Folder::open(&draft).map_err(|error| messages::refused(&error))?)?;
     for name in CONTENT.into_iter().filter(|name| draft.join(name).exists()) {
@@ -85,8 +99,8 @@ pub(crate) fn next_steps(out: &Path, cluster: ClusterId, node: NodeId, has_handl
     if has_handle {
         return format!(
             "{} is now the folder of node {node}, the only member of cluster {cluster}\n\
-             1. stop all members of the old cluster, and start your service in this folder; if it sets a cluster id, \
-             change that to {cluster} on all nodes\n\
+             1. stop all members of the old cluster, and start your service in this folder; if it \
+             sets a cluster id, change that to {cluster} on all nodes\n\
              2. move the folders of the other nodes aside, start them, and let them join it\n\
              3. connect the clients anew\n",
             shell::quoted(out)
@@ -94,11 +108,12 @@ pub(crate) fn next_steps(out: &Path, cluster: ClusterId, node: NodeId, has_handl
     }
     format!(
         "{} is now the folder of node {node}, the only member of cluster {cluster}\n\
-         1. start a server in it, without `initialize`: Config::new(ClusterId({cluster}), NodeId({node}), \
-         Configuration::of_voters([NodeId({node})])?)\n\
+         1. start a server in it, without `initialize`: Config::new(ClusterId({cluster}), \
+         NodeId({node}), Configuration::of_voters([NodeId({node})])?)\n\
          2. give ClusterId({cluster}) to the clients\n\
-         3. start each new member with an empty folder, `initialize`, its own NodeId, and the same cluster and configuration; \
-         then let it join with its address: Request::Change(Change::default().voter(NodeId(..)).at(NodeId(..), \"HOST:PORT\"))\n",
+         3. start each new member with an empty folder, `initialize`, its own NodeId, and the same \
+         cluster and configuration; then let it join with its address: \
+         Request::Change(Change::default().voter(NodeId(..)).at(NodeId(..), \"HOST:PORT\"))\n",
         shell::quoted(out)
     )
 }

@@ -1,4 +1,5 @@
-//! The records in the folder of a commit log's member. Their checkpoint takes the place of a snapshot.
+//! The records in the folder of a commit log's member. Their checkpoint takes the place of a
+//! snapshot.
 //!
 //! Only `squallctl` has the code of that service.
 
@@ -41,15 +42,23 @@ impl Records {
 
     pub fn describe(&self) -> String {
         let Self { lowest, next, checked, damage, .. } = self;
-        let lines = String::from_iter(damage.iter().map(|why| format!("{FOLDER}: DAMAGED: {why}\n")));
+        let lines =
+            String::from_iter(damage.iter().map(|why| format!("{FOLDER}: DAMAGED: {why}\n")));
         let summary = match (self.header().map(|header| header.last.index), damage.is_empty()) {
             _ if !checked => "found a commit log, which only `squallctl wal` can read".to_owned(),
             (Some(entry), true) => {
-                format!("a whole commit log with the offsets {lowest}..{next} at entry {entry}; later entries add more")
+                format!(
+                    "a whole commit log with the offsets {lowest}..{next} at entry {entry}; later \
+                     entries add more"
+                )
             }
             (Some(_), false) => "a running member repairs its records from the others".to_owned(),
             (None, true) => "a commit log without a checkpoint yet".to_owned(),
-            (None, false) => "if the others are well, remove the subfolder `records`, and the member gets their copy".to_owned(),
+            (None, false) => {
+                "if the others are well, remove the subfolder `records`, and the member gets their \
+                 copy"
+                    .to_owned()
+            }
         };
         format!("{lines}{FOLDER}: {summary}\n")
     }
@@ -59,9 +68,13 @@ impl Records {
 fn read(folder: &Path) -> Records {
     let none = Records { checked: true, ..Records::default() };
     match squall_services::commit_log::Checkpoint::read(folder) {
-        Ok(Some(mut it)) => {
-            Records { lowest: it.offsets().start, next: it.offsets().end, damage: it.verify(), note: Some(it.note), ..none }
-        }
+        Ok(Some(mut it)) => Records {
+            lowest: it.offsets().start,
+            next: it.offsets().end,
+            damage: it.verify(),
+            note: Some(it.note),
+            ..none
+        },
         Ok(None) => none,
         Err(error) => Records { damage: vec![error.to_string()], ..none },
     }
@@ -71,7 +84,9 @@ fn read(folder: &Path) -> Records {
 #[cfg(feature = "program")]
 pub(super) fn copy(old: &Path, new: &Path, note: Vec<u8>) -> Result<(), Refused> {
     let checkpoint = squall_services::commit_log::Checkpoint::read(old)?;
-    Ok(checkpoint.ok_or_else(|| Refused(format!("{FOLDER}: the checkpoint is gone")))?.copy_to(new, note)?)
+    Ok(checkpoint
+        .ok_or_else(|| Refused(format!("{FOLDER}: the checkpoint is gone")))?
+        .copy_to(new, note)?)
 }
 
 #[cfg(not(feature = "program"))]

@@ -1,8 +1,10 @@
-//! `wal repair`: plans the changes that make a start accept a folder, and makes them if `--yes` is given.
+//! `wal repair`: plans the changes that make a start accept a folder, and makes them if `--yes` is
+//! given.
 //!
-//! `squall_raft::store::repair` plans the changes in the log, and checks them against the folder as it would be
-//! afterwards. [`super::around`] repairs the files around the log. Both become one list of steps ([`super::work`]). The
-//! steps are carried out under the server's lock, after all data that they remove were copied.
+//! `squall_raft::store::repair` plans the changes in the log, and checks them against the folder as
+//! it would be afterwards. [`super::around`] repairs the files around the log. Both become one list
+//! of steps ([`super::work`]). The steps are carried out under the server's lock, after all data
+//! that they remove were copied.
 
 use std::path::{Path, PathBuf};
 
@@ -18,8 +20,9 @@ use super::work::Work;
 use super::{DAMAGED, messages, text};
 use crate::{Refused, shell};
 
-const WARNING: &str = "WARNING: acknowledged entries and votes may be lost by this. Afterwards the node must not vote, nor count \
-                       towards a quorum, as who it was: remove it from its cluster, and let it join as a new member.";
+const WARNING: &str = "WARNING: acknowledged entries and votes may be lost by this. Afterwards the \
+                       node must not vote, nor count towards a quorum, as who it was: remove it \
+                       from its cluster, and let it join as a new member.";
 
 /// The arguments of the command.
 #[derive(Clone, Copy, Debug)]
@@ -42,9 +45,13 @@ pub(super) fn repair(wanted: Wanted<'_>) -> Result<u8, Refused> {
     if place.is_locked().map_err(|failure| messages::failed(&failure))? {
         return Err(messages::running(wanted.dir));
     }
-    // The lock keeps servers from starting, so that the plan stays valid. Without `--yes` nothing is created,
-    // not even the lock file.
-    let mut files = if wanted.yes { Some(place.lock().map_err(|error| messages::refused(&error))?) } else { None };
+    // The lock keeps servers from starting, so that the plan stays valid. Without `--yes` nothing
+    // is created, not even the lock file.
+    let mut files = if wanted.yes {
+        Some(place.lock().map_err(|error| messages::refused(&error))?)
+    } else {
+        None
+    };
     let found = match look(&place)? {
         Ok(found) => found,
         Err(error) => {
@@ -63,12 +70,16 @@ pub(super) fn repair(wanted: Wanted<'_>) -> Result<u8, Refused> {
     if found.plan.discards() && !wanted.discard_acknowledged {
         let command = Wanted { yes: true, discard_acknowledged: true, ..wanted }.command();
         messages::warn(&format!(
-            "nothing was changed: this needs --discard-acknowledged, and after it the node must join as a new member: {command}"
+            "nothing was changed: this needs --discard-acknowledged, and after it the node must \
+             join as a new member: {command}"
         ));
         return Ok(DAMAGED);
     }
     let Some(files) = &mut files else {
-        messages::warn(&format!("nothing was changed: --yes does it: {}", Wanted { yes: true, ..wanted }.command()));
+        messages::warn(&format!(
+            "nothing was changed: --yes does it: {}",
+            Wanted { yes: true, ..wanted }.command()
+        ));
         return Ok(if found.is_accepted() { 0 } else { DAMAGED });
     };
     carry_out(&place, files, &found, wanted)?;
@@ -81,14 +92,18 @@ impl Wanted<'_> {
         let mut command = format!("{} wal repair {}", shell::command(), shell::quoted(self.dir));
         let flags = [(self.yes, " --yes"), (self.discard_acknowledged, " --discard-acknowledged")];
         flags.iter().filter(|(is_set, _)| *is_set).for_each(|(_, flag)| command += flag);
-        command + &self.keep_in.map_or_else(String::new, |dir| format!(" --keep-in {}", shell::quoted(dir)))
+        command
+            + &self
+                .keep_in
+                .map_or_else(String::new, |dir| format!(" --keep-in {}", shell::quoted(dir)))
     }
 }
 
 impl Diagnosis {
     /// Returns whether a start accepts the folder as it is.
     fn is_accepted(&self) -> bool {
-        self.plan.remedies.is_empty() && self.folder_repairs.iter().all(|folder_repair| !folder_repair.is_refused)
+        self.plan.remedies.is_empty()
+            && self.folder_repairs.iter().all(|folder_repair| !folder_repair.is_refused)
     }
 
     /// Returns whether a start accepts the folder as it is, and the log will not be harmed later.
@@ -98,7 +113,9 @@ impl Diagnosis {
 
     /// Returns whether there is a problem that only people can solve.
     pub fn is_blocked(&self) -> bool {
-        self.folder_repairs.iter().any(|folder_repair| matches!(folder_repair.what, What::Nothing(_)))
+        self.folder_repairs
+            .iter()
+            .any(|folder_repair| matches!(folder_repair.what, What::Nothing(_)))
     }
 
     fn forecast(&self) -> AcceptsJson {
@@ -126,12 +143,15 @@ fn hopeless(place: &Place, error: &StoreError) -> String {
     let log = shell::quoted(&place.log);
     if let StoreError::NoLog { .. } = error {
         return format!(
-            "{log}: found no log\nnothing was changed: if it is on a volume of its own, see that this is mounted there"
+            "{log}: found no log\n\
+             nothing was changed: if it is on a volume of its own, see that this is mounted there"
         );
     }
     let error = messages::of_log(&place.log, error);
     format!(
-        "{error}\nnothing was changed: no intact log is left without this; the node must join as a new member, in a folder of its own"
+        "{error}\n\
+         nothing was changed: no intact log is left without this; the node must join as a new \
+         member, in a folder of its own"
     )
 }
 
@@ -154,8 +174,12 @@ fn verify(place: &Place) -> Result<u8, Refused> {
 
 /// Reports success, unless a boot lacks the snapshot of the intact log.
 fn end_with(place: &Place, success: &str) -> Result<u8, Refused> {
-    if let BootJson::Refuses { reason: NO_SNAPSHOT, error, .. } = survey::survey(place, |_, _| Ok(()))?.boot {
-        messages::warn(&format!("a boot halts all the same: {error}; only a backup of the snapshot helps"));
+    if let BootJson::Refuses { reason: NO_SNAPSHOT, error, .. } =
+        survey::survey(place, |_, _| Ok(()))?.boot
+    {
+        messages::warn(&format!(
+            "a boot halts all the same: {error}; only a backup of the snapshot helps"
+        ));
         return Ok(DAMAGED);
     }
     messages::say(success);
@@ -168,7 +192,9 @@ pub(super) fn look(place: &Place) -> Result<Result<Diagnosis, StoreError>, Refus
     let (mut planner, mut op) = Planner::start(newest_identity(&mut disk)?);
     let plan = loop {
         let Ok(reply) = disk.execute(&op) else {
-            return Err(Refused(disk.last_failure().map_or_else(String::new, |failure| messages::failed(failure).0)));
+            return Err(Refused(
+                disk.last_failure().map_or_else(String::new, |failure| messages::failed(failure).0),
+            ));
         };
         match planner.step(reply) {
             Next::Do(next) => op = next,
@@ -177,10 +203,12 @@ pub(super) fn look(place: &Place) -> Result<Result<Diagnosis, StoreError>, Refus
         }
     };
     let named = list(&mut disk)?.iter().map(|(file, _)| around::boot_of(file)).max();
-    let mut folder_repairs = around::folder_repairs(place, planner.last_boot().0.max(named.unwrap_or(0)));
+    let mut folder_repairs =
+        around::folder_repairs(place, planner.last_boot().0.max(named.unwrap_or(0)));
     if folder_repairs.iter().any(|folder_repair| matches!(folder_repair.what, What::LastBoot(_))) {
         // The segments after the damage may show a later boot number.
-        folder_repairs = around::folder_repairs(place, survey::survey(place, |_, _| Ok(()))?.greatest_boot);
+        folder_repairs =
+            around::folder_repairs(place, survey::survey(place, |_, _| Ok(()))?.greatest_boot);
     }
     Ok(Ok(Diagnosis { folder_repairs, plan }))
 }
@@ -188,7 +216,8 @@ pub(super) fn look(place: &Place) -> Result<Result<Diagnosis, StoreError>, Refus
 /// The identity in the newest intact header. The recovery refuses a mixture of several logs.
 pub(super) fn newest_identity(disk: &mut ReadOnly) -> Result<Identity, Refused> {
     let files = list(disk)?.into_iter().filter(|(_, bytes)| *bytes >= SECTOR_BYTES as u64);
-    let mut segments: Vec<_> = files.filter_map(|(file, _)| Some((SegmentId::parse(&file)?.unique, file))).collect();
+    let mut segments: Vec<_> =
+        files.filter_map(|(file, _)| Some((SegmentId::parse(&file)?.unique, file))).collect();
     segments.sort_by(|one, other| other.cmp(one));
     for (_, file) in segments {
         let header = DiskOp::Read { file, offset: 0, len: SECTOR_BYTES as u64 };
@@ -201,32 +230,47 @@ pub(super) fn newest_identity(disk: &mut ReadOnly) -> Result<Identity, Refused> 
     Ok(Identity::default())
 }
 
-/// All steps, in a safe order: after each step, a start either refuses the folder or reads it like the final one.
+/// All steps, in a safe order: after each step, a start either refuses the folder or reads it like
+/// the final one.
 pub(super) fn work(place: &Place, found: &Diagnosis) -> Result<Work, Refused> {
     let mut work = Work::default();
     if let Some(server) = &place.server {
-        found.folder_repairs.iter().for_each(|folder_repair| folder_repair.add_to(&mut work, server));
+        found
+            .folder_repairs
+            .iter()
+            .for_each(|folder_repair| folder_repair.add_to(&mut work, server));
     }
     work.follow(&place.log, &found.plan)?;
     Ok(work)
 }
 
 /// Copies all data that will be removed, and then carries out the repair.
-fn carry_out(place: &Place, files: &mut Files, found: &Diagnosis, wanted: Wanted<'_>) -> Result<(), Refused> {
+fn carry_out(
+    place: &Place,
+    files: &mut Files,
+    found: &Diagnosis,
+    wanted: Wanted<'_>,
+) -> Result<(), Refused> {
     let work = work(place, found)?;
     work.check_room(&place.log)?;
     let beside = || place.log.parent().unwrap_or(&place.log).to_owned();
     let above: PathBuf = wanted.keep_in.map_or_else(beside, Path::to_owned);
     let cut = work.keep(&above, &place.log).map_err(|error| {
         Refused(format!(
-            "{error}\nnothing was changed: copies of what goes are made first. Make room for them, or say where there is some: {} \
-             --keep-in DIR",
+            "{error}\n\
+             nothing was changed: copies of what goes are made first. Make room for them, or say \
+             where there is some: {} --keep-in DIR",
             Wanted { keep_in: None, ..wanted }.command()
         ))
     })?;
-    let kept = cut.map_or_else(String::new, |cut| format!("the removed bytes are stored in {}\n", shell::quoted(cut.path())));
+    let kept = cut.map_or_else(String::new, |cut| {
+        format!("the removed bytes are stored in {}\n", shell::quoted(cut.path()))
+    });
     work.carry_out(place, files).map_err(|Refused(error)| {
-        Refused(format!("{error}\nthe repair is not finished, and nothing is lost\n{kept}to continue: {}", wanted.command()))
+        Refused(format!(
+            "{error}\nthe repair is not finished, and nothing is lost\n{kept}to continue: {}",
+            wanted.command()
+        ))
     })?;
     messages::say(&kept);
     Ok(())

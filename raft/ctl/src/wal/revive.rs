@@ -1,4 +1,5 @@
-//! `wal revive`: begins a new cluster with the folder of one survivor, if `--unsafe-new-cluster` is given.
+//! `wal revive`: begins a new cluster with the folder of one survivor, if `--unsafe-new-cluster` is
+//! given.
 //!
 //! The old folder is only read. [`new_folder`] makes the new one.
 //!
@@ -24,11 +25,13 @@ use super::survey::{IdJson, IdentityJson, list};
 use super::{DAMAGED, messages, new_folder, repair};
 use crate::{Refused, shell};
 
-const WARNING: &str = "WARNING: this is only for a cluster that has lost most of its members for ever. If they return, there are two \
-                       clusters, and both accept writes. Never start a member of the old cluster again.";
+const WARNING: &str = "WARNING: this is only for a cluster that has lost most of its members for \
+                       ever. If they return, there are two clusters, and both accept writes. Never \
+                       start a member of the old cluster again.";
 
-const WARNING_OF_CUT: &str = "WARNING: if any member has applied the entries that are left out, acknowledged writes are lost. Stop \
-                              all members of the old cluster, and never start one again.";
+const WARNING_OF_CUT: &str = "WARNING: if any member has applied the entries that are left out, \
+                              acknowledged writes are lost. Stop all members of the old cluster, \
+                              and never start one again.";
 
 /// The arguments of the command.
 #[derive(Clone, Copy, Debug)]
@@ -107,7 +110,12 @@ pub(super) fn revive(wanted: Wanted<'_>) -> Result<u8, Refused> {
         let (identity, last, has_handle) = write(&mut survivor, cluster, &place, wanted.out)?;
         found.written = Some(WrittenJson::new(wanted.out, identity, last));
         if !wanted.json {
-            messages::say(&new_folder::next_steps(wanted.out, identity.cluster, identity.me.node, has_handle));
+            messages::say(&new_folder::next_steps(
+                wanted.out,
+                identity.cluster,
+                identity.me.node,
+                has_handle,
+            ));
         }
     } else {
         let command = Wanted { unsafe_new_cluster: true, ..wanted }.command();
@@ -140,16 +148,27 @@ impl Wanted<'_> {
     }
 
     /// The reason why no cluster should begin with the records of a commit log, if it needs them.
-    fn objection(&self, records: &Records, survivor: &Result<Survivor, RevivalError>) -> Option<String> {
-        let (damage, others) = (records.damage.join("\n"), "nothing was written: take the folder of another member");
+    fn objection(
+        &self,
+        records: &Records,
+        survivor: &Result<Survivor, RevivalError>,
+    ) -> Option<String> {
+        let (damage, others) =
+            (records.damage.join("\n"), "nothing was written: take the folder of another member");
         match survivor {
             Err(RevivalError::NoSnapshot { .. }) if !records.checked => Some(records.describe()),
             Err(RevivalError::NoSnapshot { .. }) if !damage.is_empty() => {
                 Some(format!("{damage}\n{others}, or restore a backup"))
             }
-            Ok(survivor) if survivor.note_for(ClusterId(0)).is_some() && !damage.is_empty() && !self.discard_acknowledged => {
+            Ok(survivor)
+                if survivor.note_for(ClusterId(0)).is_some()
+                    && !damage.is_empty()
+                    && !self.discard_acknowledged =>
+            {
                 let command = Self { discard_acknowledged: true, ..*self }.command();
-                Some(format!("{damage}\n{others}. To continue without the damaged records: {command}"))
+                Some(format!(
+                    "{damage}\n{others}. To continue without the damaged records: {command}"
+                ))
             }
             _ => None,
         }
@@ -158,22 +177,38 @@ impl Wanted<'_> {
     /// Tells why no cluster can begin with the folder, and what may help.
     fn explain(&self, place: &Place, disk: &ReadOnly, error: &RevivalError) -> Result<u8, Refused> {
         let log = shell::quoted(&place.log);
-        let others = "nothing was written: take the folder of another member, or an older copy of this one";
+        let others =
+            "nothing was written: take the folder of another member, or an older copy of this one";
         let text = match (error, disk.last_failure()) {
-            (RevivalError::Store(StoreError::Disk { .. }), Some(failure)) => return Err(messages::failed(failure)),
-            (RevivalError::Store(StoreError::NoLog { .. }), _) => format!("{log}: found no log, expected that of a member"),
+            (RevivalError::Store(StoreError::Disk { .. }), Some(failure)) => {
+                return Err(messages::failed(failure));
+            }
+            (RevivalError::Store(StoreError::NoLog { .. }), _) => {
+                format!("{log}: found no log, expected that of a member")
+            }
             (RevivalError::Store(error @ StoreError::NewerVersion { .. }), _) => {
                 let error = messages::of_log(&place.log, error);
-                format!("{error}\nnothing was written: run this command of the release that wrote the log")
+                format!(
+                    "{error}\n\
+                     nothing was written: run this command of the release that wrote the log"
+                )
             }
             (RevivalError::Store(error), _) => {
-                let (error, repair) = (messages::of_log(&place.log, error), shell::quoted(self.dir));
+                let (error, repair) =
+                    (messages::of_log(&place.log, error), shell::quoted(self.dir));
                 let command = shell::command();
-                format!("{error}\nnothing was written: to see what can be done about it: {command} wal repair {repair}")
+                format!(
+                    "{error}\n\
+                     nothing was written: to see what can be done about it: {command} wal repair \
+                     {repair}"
+                )
             }
             (RevivalError::Damaged { id }, _) => {
                 let command = Self { discard_acknowledged: true, ..*self }.command();
-                format!("{log}: {error}\n{others}. To give up entry {} and all after it: {command}", id.index)
+                format!(
+                    "{log}: {error}\n{others}. To give up entry {} and all after it: {command}",
+                    id.index
+                )
             }
             (error, _) => format!("{log}: {error}\n{others}"),
         };
@@ -182,8 +217,12 @@ impl Wanted<'_> {
     }
 }
 
-/// Reads the log of a folder, whoever it belongs to. The inner error is the reason why no cluster can begin with it.
-fn read(disk: &mut ReadOnly, note: Option<Bytes>) -> Result<Result<Survivor, RevivalError>, Refused> {
+/// Reads the log of a folder, whoever it belongs to. The inner error is the reason why no cluster
+/// can begin with it.
+fn read(
+    disk: &mut ReadOnly,
+    note: Option<Bytes>,
+) -> Result<Result<Survivor, RevivalError>, Refused> {
     let identity = repair::newest_identity(disk)?;
     if !list(disk)?.iter().any(|(file, _)| SegmentId::parse(file).is_some()) {
         let Identity { cluster, me } = identity;
@@ -197,21 +236,33 @@ fn end_before(survivor: &mut Survivor, before: LogIndex, log: &Path) -> Result<S
     let last = survivor.last().index;
     survivor.end_before(before).map_err(|possible| {
         let because = match survivor.head().index {
-            _ if before > last => format!("the log ends with entry {last}; another member may have more"),
+            _ if before > last => {
+                format!("the log ends with entry {last}; another member may have more")
+            }
             LogIndex(0) => "no entry would be left".to_owned(),
-            head => format!("the snapshot includes all entries up to {head}; another member or a backup may have an older one"),
+            head => format!(
+                "the snapshot includes all entries up to {head}; another member or a backup may \
+                 have an older one"
+            ),
         };
         let (log, (min, max)) = (shell::quoted(log), possible.into_inner());
-        Refused(format!("{log}: found `--before {before}`, expected {min} to {max}, because {because}"))
+        Refused(format!(
+            "{log}: found `--before {before}`, expected {min} to {max}, because {because}"
+        ))
     })?;
-    Ok(if before > last { String::new() } else { format!("the entries {before} to {last} are left out\n") })
+    Ok(if before > last {
+        String::new()
+    } else {
+        format!("the entries {before} to {last} are left out\n")
+    })
 }
 
 /// Checks that the new folder can be made without a change of anything else.
 fn check_out(out: &Path, old: &Place) -> Result<(), Refused> {
     new_folder::check(out)?;
     let absolute = path::absolute(out).map_err(messages::about(out))?;
-    let above = absolute.ancestors().find_map(|above| fs::canonicalize(above).ok()).unwrap_or_default();
+    let above =
+        absolute.ancestors().find_map(|above| fs::canonicalize(above).ok()).unwrap_or_default();
     let log = fs::canonicalize(&old.log).ok();
     let is_within = old.server.iter().chain(&log).any(|old| above.starts_with(old));
     if is_within { Err(new_folder::not_empty(out, "a place in the old folder")) } else { Ok(()) }
@@ -228,7 +279,12 @@ fn drawn(old: ClusterId) -> ClusterId {
 }
 
 /// Writes the new folder. Returns its owner, its last entry, and whether it is one of a handle.
-fn write(survivor: &mut Survivor, new: ClusterId, place: &Place, out: &Path) -> Result<(Identity, LogId, bool), Refused> {
+fn write(
+    survivor: &mut Survivor,
+    new: ClusterId,
+    place: &Place,
+    out: &Path,
+) -> Result<(Identity, LogId, bool), Refused> {
     new_folder::write(out, |Folder { boot, mut files }| {
         if let Some((old, note)) = place.server.as_ref().zip(survivor.note_for(new)) {
             records::copy(old, &out.join(new_folder::DRAFT), note)?;
@@ -236,19 +292,26 @@ fn write(survivor: &mut Survivor, new: ClusterId, place: &Place, out: &Path) -> 
         let mut old = place.read_only();
         let (from, to) = (&mut |op: &_| old.execute(op), &mut |op: &_| files.execute(op));
         let written = survivor.write(new, boot, from, to).and_then(|(identity, last)| {
-            let has_handle =
-                revive_record(from, identity, to).map_err(|error| StoreError::Disk { doing: "writing the member", error })?;
+            let has_handle = revive_record(from, identity, to)
+                .map_err(|error| StoreError::Disk { doing: "writing the member", error })?;
             Ok((identity, last, has_handle))
         });
-        written.map_err(|error| files.last_failure().or(old.last_failure()).map_or_else(|| error.into(), messages::failed))
+        written.map_err(|error| {
+            files
+                .last_failure()
+                .or(old.last_failure())
+                .map_or_else(|| error.into(), messages::failed)
+        })
     })
 }
 
 fn describe(survivor: &Survivor, log: &Path, left_out: &str) -> String {
     let Identity { cluster, me } = survivor.identity();
     let (head, last) = (survivor.head().index, survivor.last());
-    let members =
-        survivor.members().map_or_else(|| "not named by the log, so those of the servers' settings".to_owned(), members);
+    let members = survivor.members().map_or_else(
+        || "not named by the log, so those of the servers' settings".to_owned(),
+        members,
+    );
     let mut out = format!(
         "{}: node {} (incarnation {}) of cluster {cluster}\nits last members: {members}\n\
          the new cluster has everything up to entry {} of term {}\n{left_out}",
@@ -261,8 +324,8 @@ fn describe(survivor: &Survivor, log: &Path, left_out: &str) -> String {
     if head < last.index {
         let first = head.next();
         out += &format!(
-            "the log does not tell which of the entries {first} to {} were committed: now all are, so commands without an answer \
-             may take effect\n",
+            "the log does not tell which of the entries {first} to {} were committed: now all are, \
+             so commands without an answer may take effect\n",
             last.index
         );
     }
@@ -271,9 +334,17 @@ fn describe(survivor: &Survivor, log: &Path, left_out: &str) -> String {
 }
 
 fn members(members: &Configuration) -> String {
-    let list = |nodes: &[NodeId]| nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
-    let sets = [("voters", members.voters()), ("outgoing voters", members.outgoing()), ("learners", members.learners())];
-    let sets = sets.iter().filter(|(_, nodes)| !nodes.is_empty()).map(|(what, nodes)| format!("{what} {}", list(nodes)));
+    let list =
+        |nodes: &[NodeId]| nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+    let sets = [
+        ("voters", members.voters()),
+        ("outgoing voters", members.outgoing()),
+        ("learners", members.learners()),
+    ];
+    let sets = sets
+        .iter()
+        .filter(|(_, nodes)| !nodes.is_empty())
+        .map(|(what, nodes)| format!("{what} {}", list(nodes)));
     sets.collect::<Vec<_>>().join("; ")
 }
 
@@ -282,7 +353,11 @@ impl RevivalJson {
         let Identity { cluster, me } = survivor.identity();
         Self {
             log: place.log.display().to_string(),
-            from: IdentityJson { cluster: cluster.0, node: me.node.0, incarnation: me.incarnation.0 },
+            from: IdentityJson {
+                cluster: cluster.0,
+                node: me.node.0,
+                incarnation: me.incarnation.0,
+            },
             members: survivor.members().map(MembersJson::from),
             committed: survivor.head().into(),
             last: survivor.last().into(),
@@ -294,12 +369,21 @@ impl RevivalJson {
 impl From<&Configuration> for MembersJson {
     fn from(members: &Configuration) -> Self {
         let list = |nodes: &[NodeId]| nodes.iter().map(|node| node.0).collect();
-        Self { voters: list(members.voters()), outgoing: list(members.outgoing()), learners: list(members.learners()) }
+        Self {
+            voters: list(members.voters()),
+            outgoing: list(members.outgoing()),
+            learners: list(members.learners()),
+        }
     }
 }
 
 impl WrittenJson {
     fn new(out: &Path, Identity { cluster, me }: Identity, last: LogId) -> Self {
-        Self { folder: out.display().to_string(), cluster: cluster.0, node: me.node.0, last: last.into() }
+        Self {
+            folder: out.display().to_string(),
+            cluster: cluster.0,
+            node: me.node.0,
+            last: last.into(),
+        }
     }
 }

@@ -1,7 +1,8 @@
-//! Reads a log's folder: first each segment frame by frame, then the whole log as a boot would. Changes nothing, and
-//! holds no more than one frame at a time.
+//! Reads a log's folder: first each segment frame by frame, then the whole log as a boot would.
+//! Changes nothing, and holds no more than one frame at a time.
 //!
-//! The types here are the objects of `--json`, which `raft/docs/wal.md` documents. Fields are never renamed.
+//! The types here are the objects of `--json`, which `raft/docs/wal.md` documents. Fields are never
+//! renamed.
 
 use std::io;
 
@@ -32,7 +33,8 @@ const AGAIN: usize = 3;
 pub(super) struct Survey {
     /// The folder with the log's files.
     pub log: String,
-    /// True if a server used the folder before or after it was read. Then the fields may show different moments.
+    /// True if a server used the folder before or after it was read. Then the fields may show
+    /// different moments.
     pub running: bool,
     /// The server's folder around it; `None` for a copy of a log, which no server can use.
     pub folder: Option<FolderJson>,
@@ -59,7 +61,8 @@ pub(super) struct FolderJson {
     pub last_boot: Option<u32>,
     /// The greatest boot number that the log shows.
     pub greatest_boot: u32,
-    /// Problems that a start would meet before it reads the log, and problems that would harm the log later.
+    /// Problems that a start would meet before it reads the log, and problems that would harm the
+    /// log later.
     pub faults: Vec<String>,
 }
 
@@ -99,7 +102,8 @@ pub(super) struct SegmentJson {
     pub payload_bytes: u64,
     /// Payloads that do not match their checksums.
     pub damaged: u64,
-    /// Frames with such payloads that were not written to their ends. They are torn writes if nothing follows.
+    /// Frames with such payloads that were not written to their ends. They are torn writes if
+    /// nothing follows.
     pub unwritten_frames: u64,
     /// Offset after the last frame.
     pub end: u64,
@@ -114,7 +118,8 @@ pub(super) struct PieceJson {
     pub offset: u64,
     pub end: u64,
     pub fault: String,
-    /// True if the frame that begins there was written to its end. Then a power loss is not the cause.
+    /// True if the frame that begins there was written to its end. Then a power loss is not the
+    /// cause.
     pub written: bool,
     /// True if an intact frame follows.
     pub followed: bool,
@@ -124,8 +129,9 @@ pub(super) struct PieceJson {
 pub(super) struct OtherJson {
     pub file: String,
     pub bytes: u64,
-    /// `unfinished` for a segment that was never complete, `reserve` for room that is set aside, `foreign` for one that a boot ignores
-    /// beside segments, `snapshot`, `damaged_snapshot`, or `unknown`.
+    /// `unfinished` for a segment that was never complete, `reserve` for room that is set aside,
+    /// `foreign` for one that a boot ignores beside segments, `snapshot`, `damaged_snapshot`, or
+    /// `unknown`.
     pub what: &'static str,
 }
 
@@ -149,7 +155,8 @@ pub(super) enum BootJson {
         reason: &'static str,
         file: Option<String>,
         error: String,
-        /// The outcome of a boot if the folder were repaired. Only present if the folder is refused before the log is read.
+        /// The outcome of a boot if the folder were repaired. Only present if the folder is refused
+        /// before the log is read.
         #[serde(skip_serializing_if = "Option::is_none")]
         then: Option<Box<BootJson>>,
     },
@@ -210,21 +217,49 @@ pub(super) struct RecordJson {
 
 impl<'a> FrameJson<'a> {
     pub fn new(file: &'a str, frame: &Frame) -> Self {
-        let records = frame.records.iter().zip(&frame.headers).map(|(record, header)| RecordJson::new(record, header)).collect();
+        let records = frame
+            .records
+            .iter()
+            .zip(&frame.headers)
+            .map(|(record, header)| RecordJson::new(record, header))
+            .collect();
         let (boot, seq) = (frame.header.io.boot.0, frame.header.io.seq);
-        Self { file, offset: frame.offset, bytes: frame.len, frame: frame.header.sequence, boot, seq, records }
+        Self {
+            file,
+            offset: frame.offset,
+            bytes: frame.len,
+            frame: frame.header.sequence,
+            boot,
+            seq,
+            records,
+        }
     }
 }
 
 impl RecordJson {
     fn new(record: &Record, header: &RecordHeader) -> Self {
-        let plain = |kind, index, term| Self { kind, index, term, payload_bytes: header.payload_bytes, intact: true, next: None };
+        let plain = |kind, index, term| Self {
+            kind,
+            index,
+            term,
+            payload_bytes: header.payload_bytes,
+            intact: true,
+            next: None,
+        };
         match record {
-            Record::HardState(state) => plain("hard_state", state.vote.map(|vote| vote.0), Some(state.term.0)),
+            Record::HardState(state) => {
+                plain("hard_state", state.vote.map(|vote| vote.0), Some(state.term.0))
+            }
             Record::Truncate { last } => plain("truncate", Some(last.0), None),
-            Record::Purge { through } => plain("purge", Some(through.index.0), Some(through.term.0)),
-            Record::Sealed { next } => Self { next: Some(unique(*next)), ..plain("sealed", None, None) },
-            Record::Entry(Entry { id, .. }) | Record::Intact(Run { first: id, .. }) | Record::Damaged(id) => {
+            Record::Purge { through } => {
+                plain("purge", Some(through.index.0), Some(through.term.0))
+            }
+            Record::Sealed { next } => {
+                Self { next: Some(unique(*next)), ..plain("sealed", None, None) }
+            }
+            Record::Entry(Entry { id, .. })
+            | Record::Intact(Run { first: id, .. })
+            | Record::Damaged(id) => {
                 let intact = !matches!(record, Record::Damaged(_));
                 Self { intact, ..plain(header.kind_name(), Some(id.index.0), Some(id.term.0)) }
             }
@@ -238,10 +273,14 @@ pub(super) fn unique(number: u64) -> String {
 }
 
 /// Reads the whole folder, and passes every frame to `told`.
-pub(super) fn survey(place: &Place, mut told: impl FnMut(&str, &Frame) -> io::Result<()>) -> Result<Survey, Refused> {
+pub(super) fn survey(
+    place: &Place,
+    mut told: impl FnMut(&str, &Frame) -> io::Result<()>,
+) -> Result<Survey, Refused> {
     let mut disk = place.read_only();
     let was_running = place.is_locked()?;
-    let (mut segments, mut others, mut identity, mut greatest_boot) = (Vec::new(), Vec::new(), None, 0);
+    let (mut segments, mut others, mut identity, mut greatest_boot) =
+        (Vec::new(), Vec::new(), None, 0);
     let mut whole = Vec::new();
     let mut files = list(&mut disk)?;
     files.sort_by_key(|(file, _)| SegmentId::parse(file).map(|segment| segment.unique));
@@ -249,7 +288,9 @@ pub(super) fn survey(place: &Place, mut told: impl FnMut(&str, &Frame) -> io::Re
         greatest_boot = greatest_boot.max(around::boot_of(&file));
         let Some(id) = SegmentId::parse(&file) else {
             let what = match Owner::of(&file) {
-                Owner::Unfinished(_) | Owner::UnfinishedSnapshot(_) | Owner::PartOfSnapshot(_) => "unfinished",
+                Owner::Unfinished(_) | Owner::UnfinishedSnapshot(_) | Owner::PartOfSnapshot(_) => {
+                    "unfinished"
+                }
                 Owner::Snapshot(last) | Owner::SnapshotAside(last) => {
                     let is_whole = is_whole_snapshot(&mut disk, last);
                     whole.extend(is_whole.then_some(last));
@@ -263,14 +304,20 @@ pub(super) fn survey(place: &Place, mut told: impl FnMut(&str, &Frame) -> io::Re
             others.push(OtherJson { file: file.to_string(), bytes, what });
             continue;
         };
-        let mut segment =
-            SegmentJson { file: file.to_string(), unique: unique(id.unique), base: id.base.0, bytes, ..Default::default() };
+        let mut segment = SegmentJson {
+            file: file.to_string(),
+            unique: unique(id.unique),
+            base: id.base.0,
+            bytes,
+            ..Default::default()
+        };
         let mut told = |file: &str, frame: &Frame| {
             greatest_boot = greatest_boot.max(boot_in(frame));
             told(file, frame)
         };
         if let Some(header) = segment.walk(&mut disk, &file, &mut told)? {
-            greatest_boot = greatest_boot.max(around::boot_of_unique(header.segment.unique.max(header.previous)));
+            greatest_boot = greatest_boot
+                .max(around::boot_of_unique(header.segment.unique.max(header.previous)));
             identity = identity.max(Some((
                 id.unique,
                 header.identity.cluster.0,
@@ -280,10 +327,15 @@ pub(super) fn survey(place: &Place, mut told: impl FnMut(&str, &Frame) -> io::Re
         }
         segments.push(segment);
     }
-    let identity = identity.map(|(_, cluster, node, incarnation)| IdentityJson { cluster, node, incarnation });
+    let identity =
+        identity.map(|(_, cluster, node, incarnation)| IdentityJson { cluster, node, incarnation });
     let commit_log = Records::of(place);
     let checkpoint = commit_log.as_ref().and_then(Records::header);
-    whole.extend(checkpoint.filter(|it| identity.is_some_and(|own| own.cluster == it.cluster.0)).map(|it| it.last));
+    whole.extend(
+        checkpoint
+            .filter(|it| identity.is_some_and(|own| own.cluster == it.cluster.0))
+            .map(|it| it.last),
+    );
     let running = place.is_locked()? || was_running;
     let mut found = boot(&mut disk, identity, &whole);
     for _ in 0..AGAIN {
@@ -322,16 +374,29 @@ fn boot_in(frame: &Frame) -> u32 {
     named.max().unwrap_or(0).max(frame.header.io.boot.0)
 }
 
-/// Describes the server's folder, and the outcome of a boot with it. A boot checks the folder before the log.
+/// Describes the server's folder, and the outcome of a boot with it. A boot checks the folder
+/// before the log.
 fn with_folder(place: &Place, greatest_boot: u32, log: BootJson) -> (Option<FolderJson>, BootJson) {
     let Some(server) = &place.server else { return (None, log) };
-    let faults = around::folder_repairs(place, greatest_boot).into_iter().map(|folder_repair| folder_repair.against).collect();
+    let faults = around::folder_repairs(place, greatest_boot)
+        .into_iter()
+        .map(|folder_repair| folder_repair.against)
+        .collect();
     let last_boot = place.last_boot().ok().flatten().map(|last| last.0);
-    let folder = FolderJson { path: server.display().to_string(), last_boot, greatest_boot, faults };
+    let folder =
+        FolderJson { path: server.display().to_string(), last_boot, greatest_boot, faults };
     let Some(first) = place.obstacles().into_iter().next() else { return (Some(folder), log) };
     let file = around::path_of(&first).file_name().map(|name| name.to_string_lossy().into_owned());
     let error = messages::at(around::path_of(&first), &first.to_string());
-    (Some(folder), BootJson::Refuses { reason: around::reason(&first), file, error, then: Some(Box::new(log)) })
+    (
+        Some(folder),
+        BootJson::Refuses {
+            reason: around::reason(&first),
+            file,
+            error,
+            then: Some(Box::new(log)),
+        },
+    )
 }
 
 /// Lists the files in the folder, with their lengths.
@@ -343,7 +408,10 @@ pub(super) fn list(disk: &mut ReadOnly) -> Result<Vec<(FileName, u64)>, Refused>
 }
 
 fn failure(disk: &ReadOnly) -> String {
-    disk.last_failure().map_or_else(|| "the disk gave the reply of another operation".to_owned(), ToString::to_string)
+    disk.last_failure().map_or_else(
+        || "the disk gave the reply of another operation".to_owned(),
+        ToString::to_string,
+    )
 }
 
 impl TotalsJson {
@@ -424,7 +492,9 @@ impl SegmentJson {
 fn no_header(fault: HeaderFault) -> String {
     match fault {
         HeaderFault::Damaged => "the file header does not match its checksum".to_owned(),
-        HeaderFault::Newer(version) => format!("found format version {version}, which a later release has written"),
+        HeaderFault::Newer(version) => {
+            format!("found format version {version}, which a later release has written")
+        }
     }
 }
 
@@ -438,12 +508,17 @@ impl From<Piece> for PieceJson {
 /// The identity to read the log with, as a boot does.
 pub(super) fn identity(found: Option<IdentityJson>) -> Identity {
     use squall_raft::types::{ClusterId, Incarnation, NodeId, Peer};
-    let Some(IdentityJson { cluster, node, incarnation }) = found else { return Identity::default() };
-    Identity { cluster: ClusterId(cluster), me: Peer { node: NodeId(node), incarnation: Incarnation(incarnation) } }
+    let Some(IdentityJson { cluster, node, incarnation }) = found else {
+        return Identity::default();
+    };
+    Identity {
+        cluster: ClusterId(cluster),
+        me: Peer { node: NodeId(node), incarnation: Incarnation(incarnation) },
+    }
 }
 
-/// Predicts the outcome of a boot. The identity was read from the log itself, so the boot refuses a log for its identity
-/// only if segments of several logs are mixed.
+/// Predicts the outcome of a boot. The identity was read from the log itself, so the boot refuses a
+/// log for its identity only if segments of several logs are mixed.
 fn boot(disk: &mut ReadOnly, found: Option<IdentityJson>, whole: &[LogId]) -> BootJson {
     let (mut dry_run, mut op) = DryRun::start(identity(found));
     loop {
@@ -466,16 +541,26 @@ fn boot(disk: &mut ReadOnly, found: Option<IdentityJson>, whole: &[LogId]) -> Bo
 pub(super) const NO_SNAPSHOT: &str = "no whole snapshot";
 
 impl BootJson {
-    /// A log whose head was purged is accepted only beside a whole snapshot that reaches it, or if a leader can send one.
-    fn foretold(forecast: &Forecast, dry_run: &DryRun, found: Option<IdentityJson>, whole: &[LogId]) -> Self {
+    /// A log whose head was purged is accepted only beside a whole snapshot that reaches it, or if
+    /// a leader can send one.
+    fn foretold(
+        forecast: &Forecast,
+        dry_run: &DryRun,
+        found: Option<IdentityJson>,
+        whole: &[LogId],
+    ) -> Self {
         let (purged, last) = (forecast.purged.index, forecast.last);
-        let lacks_snapshot = purged.0 > 0 && !whole.iter().any(|snapshot| (purged..=last).contains(&snapshot.index));
+        let lacks_snapshot =
+            purged.0 > 0 && !whole.iter().any(|snapshot| (purged..=last).contains(&snapshot.index));
         let lost = forecast.published.as_ref().zip(found);
-        let has_others =
-            lost.is_some_and(|(lost, me)| lost.has_others(NodeId(me.node)) || dry_run.changes_members_behind(lost.last.index));
+        let has_others = lost.is_some_and(|(lost, me)| {
+            lost.has_others(NodeId(me.node)) || dry_run.changes_members_behind(lost.last.index)
+        });
         if lacks_snapshot && !has_others {
-            let error =
-                format!("found no whole snapshot from {purged} to {last}, expected one because the log begins after {purged}");
+            let error = format!(
+                "found no whole snapshot from {purged} to {last}, expected one because the log \
+                 begins after {purged}"
+            );
             return Self::Refuses { reason: NO_SNAPSHOT, file: None, error, then: None };
         }
         Self::Accepts(Box::new(AcceptsJson { lacks_snapshot, ..AcceptsJson::from(forecast) }))
@@ -486,7 +571,12 @@ impl BootJson {
             StoreError::NoLog { .. } if !has_identity => "found no log".to_owned(),
             error => error.to_string(),
         };
-        Self::Refuses { reason: error.reason(), file: error.file().map(ToString::to_string), error: text, then: None }
+        Self::Refuses {
+            reason: error.reason(),
+            file: error.file().map(ToString::to_string),
+            error: text,
+            then: None,
+        }
     }
 }
 

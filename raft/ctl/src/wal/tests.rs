@@ -1,4 +1,5 @@
-//! Random damage to real folders: a start accepts the folder after a repair, and every byte that is gone was kept.
+//! Random damage to real folders: a start accepts the folder after a repair, and every byte that is
+//! gone was kept.
 //!
 //! Not here: the output of the command (`tests/cli/wal.rs`), and the quality of a plan
 //! (`raft/tests/engine/store/repair.rs`).
@@ -96,8 +97,12 @@ struct Store {
 impl Store {
     fn boot(node: &Path, preallocate: bool) -> (Self, StoreEvent) {
         let Folder { boot, files } = Folder::open(node).unwrap();
-        let options =
-            Options { segment_bytes: 8 * 512, preallocate, initialize: boot.0 == 1, ..Options::new(Identity::default()) };
+        let options = Options {
+            segment_bytes: 8 * 512,
+            preallocate,
+            initialize: boot.0 == 1,
+            ..Options::new(Identity::default())
+        };
         let mut out = Vec::new();
         let wal = Wal::boot(options, boot, &mut out);
         let mut store = Self { files, wal, out, id: IoId { boot, seq: 0 } };
@@ -131,7 +136,9 @@ fn life(scratch: &Scratch, preallocate: bool, draws: &mut Draws) -> Vec<Content>
         let (mut store, event) = Store::boot(&scratch.node(), preallocate);
         assert!(matches!(event, StoreEvent::Recovered(_)), "{event:?}");
         let term = Term(boot);
-        store.persist(|wal, id| wal.persist(id, Persist::HardState(HardState { term, vote: Some(NodeId(1)) })));
+        store.persist(|wal, id| {
+            wal.persist(id, Persist::HardState(HardState { term, vote: Some(NodeId(1)) }))
+        });
         for _ in 0..6 {
             let entries: Vec<_> = (1..=1 + draws.below(3) as u64)
                 .map(|more| Entry {
@@ -156,7 +163,9 @@ fn life(scratch: &Scratch, preallocate: bool, draws: &mut Draws) -> Vec<Content>
 /// Damages a folder in one random way. Returns a description.
 fn harm(content: &mut Content, moments: &[Content], draws: &mut Draws) -> String {
     let names: Vec<_> = content.keys().filter(|name| *name != "lock").cloned().collect();
-    let Some(name) = names.get(draws.below(names.len())).cloned() else { return "nothing".to_owned() };
+    let Some(name) = names.get(draws.below(names.len())).cloned() else {
+        return "nothing".to_owned();
+    };
     let other = names[draws.below(names.len())].clone();
     let moment = &moments[draws.below(moments.len())];
     let bytes = content.get_mut(&name).unwrap();
@@ -202,8 +211,8 @@ fn harm(content: &mut Content, moments: &[Content], draws: &mut Draws) -> String
     format!("{name} at {at}: {what}")
 }
 
-/// Carries out the first steps of `repair --yes --discard-acknowledged`. Returns whether these were all of them; `None`
-/// if the folder cannot be repaired.
+/// Carries out the first steps of `repair --yes --discard-acknowledged`. Returns whether these were
+/// all of them; `None` if the folder cannot be repaired.
 fn repair_up_to(node: &Path, steps: usize) -> Option<bool> {
     let place = Place::find(node).unwrap();
     let mut files = place.lock().unwrap();
@@ -228,7 +237,8 @@ fn assert_kept(before: &Content, scratch: &Scratch, what: &str) {
             .iter()
             .filter_map(|(copy, bytes)| {
                 let (_, copy) = copy.split_once('/')?;
-                let is_whole = copy == name && (name.starts_with("wal-") || !in_log || name == "notes");
+                let is_whole =
+                    copy == name && (name.starts_with("wal-") || !in_log || name == "notes");
                 if is_whole || (in_log && copy.strip_prefix("log/") == Some(name)) {
                     return Some((0, bytes));
                 }
@@ -237,8 +247,11 @@ fn assert_kept(before: &Content, scratch: &Scratch, what: &str) {
             })
             .collect();
         let now = after.get(path).map_or(&[][..], |bytes| bytes);
-        for (at, byte) in bytes.iter().enumerate().filter(|(at, byte)| now.get(*at) != Some(*byte)) {
-            let is_kept = copies.iter().any(|(from, copy)| at.checked_sub(*from).and_then(|at| copy.get(at)) == Some(byte));
+        for (at, byte) in bytes.iter().enumerate().filter(|(at, byte)| now.get(*at) != Some(*byte))
+        {
+            let is_kept = copies.iter().any(|(from, copy)| {
+                at.checked_sub(*from).and_then(|at| copy.get(at)) == Some(byte)
+            });
             assert!(is_kept, "{what}: byte {at} of {path} is gone; kept: {:?}", kept.keys());
         }
     }
@@ -253,7 +266,8 @@ fn every_byte_that_a_repair_takes_away_is_kept_and_a_start_accepts_the_rest() {
         let moments = life(&scratch, preallocate, &mut draws);
         for _ in 0..150 {
             let mut content = moments.last().unwrap().clone();
-            let harms: Vec<_> = (0..=draws.below(3)).map(|_| harm(&mut content, &moments, &mut draws)).collect();
+            let harms: Vec<_> =
+                (0..=draws.below(3)).map(|_| harm(&mut content, &moments, &mut draws)).collect();
             let what = format!("preallocate {preallocate}: {harms:?}");
             scratch.fill(&content);
             if repair_up_to(&scratch.node(), usize::MAX).is_none() {
@@ -305,7 +319,9 @@ fn a_volume_without_room_for_lengths_is_told_before_anything_changes() {
     let mut work = Work::default();
     assert!(work.check_room(&scratch.node().join("log")).is_ok());
     work.steps.push(Step::Log(DiskOp::Allocate { file: "a".into(), len: 1 << 62 }));
-    let Err(Refused(why)) = work.check_room(&scratch.node().join("log")) else { panic!("there is no such volume") };
+    let Err(Refused(why)) = work.check_room(&scratch.node().join("log")) else {
+        panic!("there is no such volume")
+    };
     assert!(why.contains("node/log: found ") && why.contains("nothing was changed"), "{why}");
 }
 

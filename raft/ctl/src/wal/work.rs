@@ -1,7 +1,8 @@
 //! A repair as a list of steps, and the data that each of them removes.
 //!
-//! The operations alone determine the copies: every byte that an operation removes or overwrites is kept. So this file
-//! needs no knowledge about damage. Nothing is changed before all copies are made ([`super::cut`]).
+//! The operations alone determine the copies: every byte that an operation removes or overwrites is
+//! kept. So this file needs no knowledge about damage. Nothing is changed before all copies are
+//! made ([`super::cut`]).
 //!
 //! Not here: the choice of changes (`squall_raft::store::repair`, [`super::around`]).
 
@@ -61,7 +62,8 @@ impl Work {
             Ok(_) => self.remove(file.to_owned(), why),
             Err(_) => {}
         }
-        // The number is first written to this file. A start that was killed may have left one, which is overwritten.
+        // The number is first written to this file. A start that was killed may have left one,
+        // which is overwritten.
         let next = file.with_extension("new");
         if next.is_file() {
             self.whole.push((next, why.to_owned()));
@@ -88,7 +90,9 @@ impl Work {
             let path = log.join(&*change.file().0);
             match change {
                 Change::SetAside { .. } => {}
-                Change::Lengthen { .. } => self.steps.extend(change.ops(0).into_iter().map(Step::Log)),
+                Change::Lengthen { .. } => {
+                    self.steps.extend(change.ops(0).into_iter().map(Step::Log))
+                }
                 // Most of a file is zeros already, so only the part before them is overwritten.
                 Change::Zero { file, from } => {
                     let ops = change.ops(end_of_bytes(&path, *from)?);
@@ -102,7 +106,9 @@ impl Work {
 
     /// Adds an operation, and the bytes that it overwrites, unless they stay the same.
     fn write(&mut self, log: &Path, op: DiskOp, why: &str) -> Result<(), Refused> {
-        if let DiskOp::Write { file, offset, bytes } | DiskOp::WriteSync { file, offset, bytes } = &op {
+        if let DiskOp::Write { file, offset, bytes } | DiskOp::WriteSync { file, offset, bytes } =
+            &op
+        {
             let path = log.join(&*file.0);
             let there = read(&path, *offset, bytes.len())?;
             if !there.is_empty() && there != *bytes {
@@ -114,26 +120,34 @@ impl Work {
         Ok(())
     }
 
-    /// Checks that the log's volume has room for files that get their lengths back. Overwritten parts need no new space.
+    /// Checks that the log's volume has room for files that get their lengths back. Overwritten
+    /// parts need no new space.
     pub fn check_room(&self, log: &Path) -> Result<(), Refused> {
         let mut needed = 0_u64;
         for step in &self.steps {
             if let Step::Log(DiskOp::Allocate { file, len }) = step {
                 let path = log.join(&*file.0);
-                let taken = fs::metadata(&path).map_err(messages::about(&path))?.blocks().saturating_mul(512);
+                let taken = fs::metadata(&path)
+                    .map_err(messages::about(&path))?
+                    .blocks()
+                    .saturating_mul(512);
                 needed = needed.saturating_add(len.saturating_sub(taken));
             }
         }
-        let volume = rustix::fs::statvfs(log).map_err(|error| messages::about(log)(error.into()))?;
+        let volume =
+            rustix::fs::statvfs(log).map_err(|error| messages::about(log)(error.into()))?;
         let free = volume.f_bavail.saturating_mul(volume.f_frsize);
         if needed <= free {
             return Ok(());
         }
         let log = shell::quoted(log);
-        Err(Refused(format!("{log}: found {free} bytes free on this volume, expected {needed}; nothing was changed")))
+        Err(Refused(format!(
+            "{log}: found {free} bytes free on this volume, expected {needed}; nothing was changed"
+        )))
     }
 
-    /// Copies all data that the steps remove or overwrite; `None` if there are none. After an error, no copies are left.
+    /// Copies all data that the steps remove or overwrite; `None` if there are none. After an
+    /// error, no copies are left.
     pub fn keep(&self, above: &Path, log: &Path) -> Result<Option<Cut>, NotKept> {
         if self.whole.is_empty() && self.parts.is_empty() {
             return Ok(None);
@@ -162,11 +176,20 @@ impl Work {
     }
 }
 
-/// The changes of a boot that a repair makes, too. Unfinished files are left to the boot. One may be the only durable copy of the
-/// last frame, and a copy of the others would take the room that the boot needs.
+/// The changes of a boot that a repair makes, too. Unfinished files are left to the boot. One may
+/// be the only durable copy of the last frame, and a copy of the others would take the room that
+/// the boot needs.
 pub(super) fn as_a_boot(plan: &Plan) -> impl Iterator<Item = &DiskOp> {
-    let is_unfinished = |file| matches!(Owner::of(file), Owner::Unfinished(_) | Owner::UnfinishedSnapshot(_) | Owner::Reserve);
-    plan.forecast.ops.iter().filter(move |op| !matches!(op, DiskOp::Remove { file } if is_unfinished(file)))
+    let is_unfinished = |file| {
+        matches!(
+            Owner::of(file),
+            Owner::Unfinished(_) | Owner::UnfinishedSnapshot(_) | Owner::Reserve
+        )
+    };
+    plan.forecast
+        .ops
+        .iter()
+        .filter(move |op| !matches!(op, DiskOp::Remove { file } if is_unfinished(file)))
 }
 
 /// Carries out one step.
@@ -175,13 +198,16 @@ pub(super) fn carry_out(step: &Step, place: &Place, files: &mut Files) -> Result
         Step::Remove(path) => {
             let is_folder = fs::symlink_metadata(path).is_ok_and(|there| there.is_dir());
             let removed = if is_folder { fs::remove_dir_all(path) } else { fs::remove_file(path) };
-            removed.map_err(|error| Refused(format!("{}: cannot be removed: {error}", shell::quoted(path))))
+            removed.map_err(|error| {
+                Refused(format!("{}: cannot be removed: {error}", shell::quoted(path)))
+            })
         }
-        Step::LastBoot(last) => place.set_last_boot(files, *last).map_err(|failure| messages::failed(&failure)),
-        Step::Log(op) => files
-            .execute(op)
-            .map(drop)
-            .map_err(|error| files.last_failure().map_or_else(|| Refused(error.to_string()), messages::failed)),
+        Step::LastBoot(last) => {
+            place.set_last_boot(files, *last).map_err(|failure| messages::failed(&failure))
+        }
+        Step::Log(op) => files.execute(op).map(drop).map_err(|error| {
+            files.last_failure().map_or_else(|| Refused(error.to_string()), messages::failed)
+        }),
     }
 }
 
@@ -197,8 +223,8 @@ fn reasons(plan: &Plan) -> BTreeMap<FileName, String> {
     reasons
 }
 
-/// The paths of the log's files, by their names in a listing. A listing converts names to UTF-8, so several files
-/// may share a name there.
+/// The paths of the log's files, by their names in a listing. A listing converts names to UTF-8, so
+/// several files may share a name there.
 struct Names(BTreeMap<String, Vec<PathBuf>>);
 
 impl Names {
@@ -206,7 +232,10 @@ impl Names {
         let mut names: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for entry in fs::read_dir(log)? {
             let entry = entry?;
-            names.entry(entry.file_name().to_string_lossy().into_owned()).or_default().push(entry.path());
+            names
+                .entry(entry.file_name().to_string_lossy().into_owned())
+                .or_default()
+                .push(entry.path());
         }
         Ok(Self(names))
     }
@@ -242,7 +271,8 @@ fn read(path: &Path, offset: u64, len: usize) -> Result<Vec<u8>, Refused> {
     read().map_err(messages::about(path))
 }
 
-/// The offset after the file's last byte that is not zero. Only bytes at `from` or later count; `from` if there is none.
+/// The offset after the file's last byte that is not zero. Only bytes at `from` or later count;
+/// `from` if there is none.
 fn end_of_bytes(path: &Path, from: u64) -> Result<u64, Refused> {
     let (mut at, mut end) = (from, from);
     loop {

@@ -1,4 +1,5 @@
-//! The object store in three processes. Three workers take turns as the leader of an election, while Raft's own leader is killed.
+//! The object store in three processes. Three workers take turns as the leader of an election,
+//! while Raft's own leader is killed.
 //!
 //! ```sh
 //! cargo run -p squall-services --features objects --example objects
@@ -31,7 +32,10 @@ async fn main() -> Result<()> {
         let change = orders.next().await?;
         println!("revision {}: {}", change.revision, change.events[0].item.value.escape_ascii());
         if turn == 0 {
-            println!("{} leads the workers", lock::leader(&store, "election").await?.as_deref().unwrap_or("nobody"));
+            println!(
+                "{} leads the workers",
+                lock::leader(&store, "election").await?.as_deref().unwrap_or("nobody")
+            );
             members.crash_leader(store.cluster()).await?;
         }
     }
@@ -47,7 +51,8 @@ async fn work(store: Store, name: &str) -> Result<()> {
         let lease = store.grant(TTL).await?;
         let lead = async {
             let held = lock::campaign(&store, "election", lease, name).await?;
-            let order = Op::put("order", format!("{name} gives an order, with the token {}", held.token));
+            let order =
+                Op::put("order", format!("{name} gives an order, with the token {}", held.token));
             store.txn(held.txn().then(order)).await.map(|done| done.succeeded)
         };
         let has_led = tokio::select! {

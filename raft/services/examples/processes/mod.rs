@@ -1,4 +1,5 @@
-//! Three members as processes, for the examples. Each process is the example itself, with three arguments.
+//! Three members as processes, for the examples. Each process is the example itself, with three
+//! arguments.
 
 #![expect(clippy::disallowed_methods, reason = "the process id names a folder")]
 
@@ -30,15 +31,24 @@ impl Members {
     /// Starts three members at free ports, and waits until all of them vote.
     pub async fn start() -> Result<Self> {
         let ports = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0"));
-        let addresses = ports.into_iter().map(|port| Ok(port?.local_addr()?.to_string())).collect::<Result<_>>()?;
+        let addresses = ports
+            .into_iter()
+            .map(|port| Ok(port?.local_addr()?.to_string()))
+            .collect::<Result<_>>()?;
         let folder = std::env::temp_dir().join(format!("squall-example-{}", std::process::id()));
         let mut members = Self { folder, addresses, processes: Vec::new() };
         members.processes = (0..3).map(|at| members.spawn(at)).collect::<Result<_>>()?;
         for _ in 0..600 {
             tokio::time::sleep(Duration::from_millis(100)).await;
             let env = Standard::new(Native::without_disk(), Tcp::default());
-            let Ok(client) = ClusterClient::connect(env, &members.addresses).await else { continue };
-            if client.members().await.is_ok_and(|all| all.iter().filter(|it| it.kind == Kind::Voter).count() == 3) {
+            let Ok(client) = ClusterClient::connect(env, &members.addresses).await else {
+                continue;
+            };
+            if client
+                .members()
+                .await
+                .is_ok_and(|all| all.iter().filter(|it| it.kind == Kind::Voter).count() == 3)
+            {
                 return Ok(members);
             }
         }
@@ -47,15 +57,26 @@ impl Members {
 
     fn spawn(&self, at: usize) -> Result<Child> {
         let mut command = Command::new(std::env::current_exe()?);
-        command.arg(self.folder.join(at.to_string())).args([&self.addresses[at], &self.addresses.join(",")]);
+        command
+            .arg(self.folder.join(at.to_string()))
+            .args([&self.addresses[at], &self.addresses.join(",")]);
         Ok(command.stdin(Stdio::piped()).spawn()?)
     }
 
     /// Kills Raft's leader, and starts it again with the same command line.
     pub async fn crash_leader(&mut self, client: &ClusterClient<Standard>) -> Result<()> {
         let leader = client.verify_leader().await?;
-        let address = client.members().await?.into_iter().find(|member| member.id == leader).and_then(|member| member.address);
-        let at = self.addresses.iter().position(|known| Some(known) == address.as_ref()).ok_or("found an unknown leader")?;
+        let address = client
+            .members()
+            .await?
+            .into_iter()
+            .find(|member| member.id == leader)
+            .and_then(|member| member.address);
+        let at = self
+            .addresses
+            .iter()
+            .position(|known| Some(known) == address.as_ref())
+            .ok_or("found an unknown leader")?;
         println!("Raft's leader at {} is killed and restarted", self.addresses[at]);
         self.processes[at].kill()?;
         self.processes[at].wait()?;

@@ -1,6 +1,7 @@
 //! All kept versions of all keys, in the order in which they were written.
 //!
-//! Watches and compactions walk this order. It is in chunks that a snapshot shares with the store, so taking one copies no item.
+//! Watches and compactions walk this order. It is in chunks that a snapshot shares with the store,
+//! so taking one copies no item.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -44,14 +45,21 @@ impl Chunks {
         Arc::make_mut(&mut chunk.versions).push(version);
     }
 
-    /// Removes a version. A chunk that has become small joins the one before it, so that the chunks stay few.
+    /// Removes a version. A chunk that has become small joins the one before it, so that the chunks
+    /// stay few.
     pub fn remove(&mut self, version: &Version) {
         let mut chunks = self.0.range_mut(..=version.position()).rev();
         let Some((&first, chunk)) = chunks.next() else { return };
-        let Ok(at) = chunk.versions.binary_search_by_key(&version.position(), |version| version.position()) else { return };
+        let Ok(at) =
+            chunk.versions.binary_search_by_key(&version.position(), |version| version.position())
+        else {
+            return;
+        };
         Arc::make_mut(&mut chunk.versions).remove(at);
         chunk.bytes -= version.0.bytes();
-        if let Some((_, before)) = chunks.next().filter(|(_, before)| before.bytes + chunk.bytes <= CHUNK_BYTES / 2) {
+        if let Some((_, before)) =
+            chunks.next().filter(|(_, before)| before.bytes + chunk.bytes <= CHUNK_BYTES / 2)
+        {
             Arc::make_mut(&mut before.versions).extend(chunk.versions.iter().cloned());
             before.bytes += std::mem::take(&mut chunk.bytes);
         }

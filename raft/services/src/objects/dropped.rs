@@ -1,6 +1,8 @@
-//! The latest events that compaction has dropped. They carry a watch over a compaction that has overtaken it by a moment.
+//! The latest events that compaction has dropped. They carry a watch over a compaction that has
+//! overtaken it by a moment.
 //!
-//! This is a member's own cache, and no part of the replicated state. Snapshots lack it, and no command reads it.
+//! This is a member's own cache, and no part of the replicated state. Snapshots lack it, and no
+//! command reads it.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -65,7 +67,8 @@ impl Dropped {
 
     /// The remains of a revision, and of all later ones.
     pub fn from(&self, revision: Revision) -> impl Iterator<Item = &Remains> {
-        self.revisions.range(self.revisions.partition_point(|remains| remains.revision < revision)..)
+        self.revisions
+            .range(self.revisions.partition_point(|remains| remains.revision < revision)..)
     }
 }
 
@@ -77,17 +80,27 @@ impl Remains {
     }
 
     fn bytes(&self) -> u64 {
-        let versions = self.events.iter().flat_map(|(version, replaced)| replaced.iter().chain([version]));
-        versions.map(|version| version.0.bytes()).chain(self.deleted.iter().map(|range| bytes_of(range.length()))).sum()
+        let versions =
+            self.events.iter().flat_map(|(version, replaced)| replaced.iter().chain([version]));
+        versions
+            .map(|version| version.0.bytes())
+            .chain(self.deleted.iter().map(|range| bytes_of(range.length())))
+            .sum()
     }
 }
 
-/// Cuts the keys between those neighbours that share the shortest prefixes, because other keys most likely be there.
+/// Cuts the keys between those neighbours that share the shortest prefixes, because other keys most
+/// likely be there.
 fn ranges_around(mut keys: Vec<Bytes>) -> Vec<Keys> {
     keys.sort();
-    let mut gaps = Vec::from_iter((1..keys.len()).map(|at| (shared_length(&keys[at - 1], &keys[at]), at)));
+    let mut gaps =
+        Vec::from_iter((1..keys.len()).map(|at| (shared_length(&keys[at - 1], &keys[at]), at)));
     gaps.sort_unstable();
-    let mut cuts = Vec::from_iter(gaps.into_iter().take(RANGES_MAX - 1).map(|(_, at)| at).chain([0, keys.len()]));
+    let mut cuts = Vec::from_iter(
+        gaps.into_iter().take(RANGES_MAX - 1).map(|(_, at)| at).chain([0, keys.len()]),
+    );
     cuts.sort_unstable();
-    cuts.windows(2).map(|cut| Keys::between(&keys[cut[0]], [&keys[cut[1] - 1][..], &[0]].concat())).collect()
+    cuts.windows(2)
+        .map(|cut| Keys::between(&keys[cut[0]], [&keys[cut[1] - 1][..], &[0]].concat()))
+        .collect()
 }

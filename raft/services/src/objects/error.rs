@@ -10,7 +10,8 @@ use squall_raft::Failure;
 use super::item::{LeaseId, Revision};
 use super::limits::{TTL_MAX, TTL_MIN};
 
-/// The reason why a call has failed. It has changed nothing, unless it [is unknown](Self::is_unknown).
+/// The reason why a call has failed. It has changed nothing, unless it [is
+/// unknown](Self::is_unknown).
 #[derive(Clone, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 #[non_exhaustive]
 #[expect(missing_docs, reason = "the messages explain the fields")]
@@ -21,14 +22,27 @@ pub enum Error {
     /// A put has no key.
     #[error("found an empty key, expected at least one byte")]
     EmptyKey,
-    /// One branch of a transaction puts a key, and puts or deletes it again. Or a commit names an object twice.
-    #[error("found two changes of the key `{}` in one transaction, expected at most one", key.escape_ascii())]
+    /// One branch of a transaction puts a key, and puts or deletes it again. Or a commit names an
+    /// object twice.
+    #[
+        error(
+            "found two changes of the key `{}` in one transaction, expected at most one",
+            key.escape_ascii()
+        )
+    ]
     DuplicateKey { key: Bytes },
-    /// The store would grow beyond its quota. Reads, deletions and transactions that add nothing still work.
-    #[error("the store would have {needed} bytes, and its quota is {quota}; delete keys, or raise it with `Store::set_quota`")]
+    /// The store would grow beyond its quota. Reads, deletions and transactions that add nothing
+    /// still work.
+    #[error(
+        "the store would have {needed} bytes, and its quota is {quota}; delete keys, or raise it \
+         with `Store::set_quota`"
+    )]
     Quota { needed: u64, quota: u64 },
     /// The revision is no longer kept, or is from before a restore.
-    #[error("found revision {found}, which is compacted; the store has the revisions {oldest} to {newest}")]
+    #[error(
+        "found revision {found}, which is compacted; the store has the revisions {oldest} to \
+         {newest}"
+    )]
     Compacted { found: Revision, oldest: Revision, newest: Revision },
     /// The store has not reached the revision.
     #[error("found revision {found}, expected at most the present one, {newest}")]
@@ -49,10 +63,16 @@ pub enum Error {
     #[error("found no `{id}` in the table {table}")]
     NotFound { table: String, id: String },
     /// Somebody has changed the object since it was read.
-    #[error("found version {found} of `{id}` in the table {table}, expected version {expected}; read it again")]
+    #[error(
+        "found version {found} of `{id}` in the table {table}, expected version {expected}; read \
+         it again"
+    )]
     Stale { table: String, id: String, expected: Revision, found: Revision },
     /// Another object has this value in a unique index.
-    #[error("found `{by}` with `{value}` in the unique index {index} of the table {table}, expected no other object")]
+    #[error(
+        "found `{by}` with `{value}` in the unique index {index} of the table {table}, expected no \
+         other object"
+    )]
     Taken { table: String, index: String, value: String, by: String },
     /// The type of the table has no such index.
     #[error("found no index {index} of the table {table}, expected one of [{}]", known.join(", "))]
@@ -67,16 +87,18 @@ pub enum Error {
     /// A [condition](super::Commit::when) of the commit does not hold.
     #[error("found a condition of the commit that does not hold, expected that all of them do")]
     Unmet,
-    /// The leader, or most members, have no room on their volumes for a put or a grant. All other calls still work.
+    /// The leader, or most members, have no room on their volumes for a put or a grant. All other
+    /// calls still work.
     #[error(
-        "found no room for more data; lower `Store::set_history`, delete keys and compact, or enlarge the volumes that \
-         `squallctl status` names"
+        "found no room for more data; lower `Store::set_history`, delete keys and compact, or \
+         enlarge the volumes that `squallctl status` names"
     )]
     Full,
 }
 
 impl Error {
-    /// Returns whether nobody can tell if the call took effect. To repeat it may then carry it out twice.
+    /// Returns whether nobody can tell if the call took effect. To repeat it may then carry it out
+    /// twice.
     #[must_use]
     pub const fn is_unknown(&self) -> bool {
         matches!(self, Self::Cluster(failure) if failure.is_unknown())

@@ -1,10 +1,12 @@
 //! The timers of leases, which each member keeps beside its state.
 //!
-//! A timer begins when its member first sees a [stamp](super::leases), which is after the client has sent the grant or the renewal.
-//! So no member's timer ends early, and it does not matter who leads. Only the leader acts on its timers, to keep the log short.
+//! A timer begins when its member first sees a [stamp](super::leases), which is after the client
+//! has sent the grant or the renewal. So no member's timer ends early, and it does not matter who
+//! leads. Only the leader acts on its timers, to keep the log short.
 //!
-//! A restart loses the timers. So the leader also advances the clock of the leases, by *ticks* in the log. A tick adds the time
-//! since its sender has sent or first seen the tick before. That clock may thus lose time, but it never gains any.
+//! A restart loses the timers. So the leader also advances the clock of the leases, by *ticks* in
+//! the log. A tick adds the time since its sender has sent or first seen the tick before. That
+//! clock may thus lose time, but it never gains any.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -20,12 +22,13 @@ use crate::mutants::mutant;
 /// The time between two looks at the leases.
 const LOOK_NS: u64 = 50_000_000;
 
-/// The least time between two ticks of a leader. Its first one comes sooner, because it may not lead for long.
+/// The least time between two ticks of a leader. Its first one comes sooner, because it may not
+/// lead for long.
 const TICK_NS: u64 = 500_000_000;
 const FIRST_TICK_NS: u64 = 100_000_000;
 
-/// A restart loses the time since the last tick. So ticks are at most this part of a leader's time in office apart, and of the
-/// time until the next expiry.
+/// A restart loses the time since the last tick. So ticks are at most this part of a leader's time
+/// in office apart, and of the time until the next expiry.
 const TICK_PART: u64 = 16;
 const TICK_NS_MAX: u64 = 60_000_000_000;
 
@@ -68,7 +71,8 @@ impl Tick {
 struct Look {
     clock_ns: u64,
     last_stamp: Option<u64>,
-    /// The time from the last tick to the first end of a lease; 0 if a lease still needs a tick to get its end.
+    /// The time from the last tick to the first end of a lease; 0 if a lease still needs a tick to
+    /// get its end.
     quiet_ns: u64,
     new: Vec<Granted>,
     /// The timers that have ended, with and without a lease.
@@ -76,7 +80,8 @@ struct Look {
     void: Vec<(LocalTime, u64)>,
     /// The ends and the stamps of the leases that are over by their clock.
     over: Vec<(u64, u64)>,
-    /// All stamps, if most timers are void. The timer of a lease that was renewed or revoked may have a year to go.
+    /// All stamps, if most timers are void. The timer of a lease that was renewed or revoked may
+    /// have a year to go.
     present: Option<BTreeSet<u64>>,
 }
 
@@ -91,16 +96,24 @@ pub(super) async fn tend<E: Env>(raft: Raft<Objects, E>) {
 }
 
 impl Timers {
-    /// Begins timers for new stamps, and acts on those that have ended. Returns whether more stamps wait.
+    /// Begins timers for new stamps, and acts on those that have ended. Returns whether more stamps
+    /// wait.
     async fn step<E: Env>(&mut self, raft: &Raft<Objects, E>) -> Result<bool, Failure> {
         let look = raft.read_with(Consistency::Local, self.look(raft.env().now())).await?;
-        let (now, status, raft) = (raft.env().now(), raft.status(), raft.within(raft.client()?.pace().limit(TIMEOUT)));
+        let (now, status, raft) =
+            (raft.env().now(), raft.status(), raft.within(raft.client()?.pace().limit(TIMEOUT)));
         let tick = self.note(&look, now);
-        self.leads_since = status.is_leader().then(|| self.leads_since.unwrap_or((now, look.clock_ns)));
-        let may_tick = status.is_leader() && status.cluster_version > Some(1) && !mutant!(RestartCountsAnew);
-        if let Some(stamp) = look.last_stamp.filter(|_| may_tick && self.next_tick(tick, &look) <= now) {
+        self.leads_since =
+            status.is_leader().then(|| self.leads_since.unwrap_or((now, look.clock_ns)));
+        let may_tick =
+            status.is_leader() && status.cluster_version > Some(1) && !mutant!(RestartCountsAnew);
+        if let Some(stamp) =
+            look.last_stamp.filter(|_| may_tick && self.next_tick(tick, &look) <= now)
+        {
             let (from_ns, to_ns) = (tick.clock_ns, tick.clock_at(now));
-            if raft.apply(Command::Tick { from_ns, to_ns, stamp }).await?.answer == Ok(Answer::Ticked(true)) {
+            if raft.apply(Command::Tick { from_ns, to_ns, stamp }).await?.answer
+                == Ok(Answer::Ticked(true))
+            {
                 self.tick = Some(Tick { clock_ns: to_ns, at: now, pause_ns: TICK_NS });
             }
         }
@@ -119,12 +132,16 @@ impl Timers {
 
     fn look(&self, now: LocalTime) -> impl FnOnce(&Objects) -> Look + use<> {
         let (seen, tick, timers) = (self.seen, self.tick, self.ends.len());
-        let ended = Vec::from_iter(self.ends.iter().take_while(|(end, _)| *end <= now).take(STAMPS_MAX).copied());
+        let ended = Vec::from_iter(
+            self.ends.iter().take_while(|(end, _)| *end <= now).take(STAMPS_MAX).copied(),
+        );
         move |Objects { leases, .. }| {
             let (stamps, clock_ns) = (&leases.by_stamp, leases.clock_ns);
             let (due, void) = ended.into_iter().partition(|(_, stamp)| stamps.contains_key(stamp));
             // A later tick may have lost time, and leases have begun by that tick.
-            let now_ns = tick.filter(|tick| tick.clock_ns == clock_ns).map_or(clock_ns, |tick| tick.clock_at(now));
+            let now_ns = tick
+                .filter(|tick| tick.clock_ns == clock_ns)
+                .map_or(clock_ns, |tick| tick.clock_at(now));
             let first_end = leases.by_end.first().filter(|_| leases.by_end.len() == stamps.len());
             Look {
                 clock_ns,
@@ -133,8 +150,14 @@ impl Timers {
                 new: stamps.range(seen + 1..).take(STAMPS_MAX).map(|(_, lease)| *lease).collect(),
                 due,
                 void,
-                over: leases.by_end.range(..=(now_ns, u64::MAX)).take(STAMPS_MAX).copied().collect(),
-                present: (timers > 2 * stamps.len() + STAMPS_MAX).then(|| stamps.keys().copied().collect()),
+                over: leases
+                    .by_end
+                    .range(..=(now_ns, u64::MAX))
+                    .take(STAMPS_MAX)
+                    .copied()
+                    .collect(),
+                present: (timers > 2 * stamps.len() + STAMPS_MAX)
+                    .then(|| stamps.keys().copied().collect()),
             }
         }
     }
@@ -142,7 +165,9 @@ impl Timers {
     /// Brings the timers in line with a look, and returns the latest tick.
     fn note(&mut self, look: &Look, now: LocalTime) -> Tick {
         look.void.iter().for_each(|timer| _ = self.ends.remove(timer));
-        look.present.iter().for_each(|present| self.ends.retain(|(_, stamp)| present.contains(stamp)));
+        look.present
+            .iter()
+            .for_each(|present| self.ends.retain(|(_, stamp)| present.contains(stamp)));
         for lease in &look.new {
             self.ends.insert((now.plus_ns(lease.span_ns()), lease.stamp));
             self.seen = lease.stamp;
@@ -158,9 +183,11 @@ impl Timers {
                 due.iter().map(|it| it.1).chain(over.iter().map(|it| it.1)).collect()
             }
             // A lease that was over under an earlier leader has had its grace.
-            Some((_, clock_ns)) if !mutant!(EachLeaderSparesLeases) => {
-                over.iter().filter(|(end_ns, _)| *end_ns <= clock_ns).map(|(_, stamp)| *stamp).collect()
-            }
+            Some((_, clock_ns)) if !mutant!(EachLeaderSparesLeases) => over
+                .iter()
+                .filter(|(end_ns, _)| *end_ns <= clock_ns)
+                .map(|(_, stamp)| *stamp)
+                .collect(),
             _ => BTreeSet::new(),
         }
     }

@@ -1,7 +1,8 @@
 //! The keys at each revision since the last compaction.
 //!
-//! The history has every event from the compacted revision on, and the items of the revision before it. Only [`Chunks`] are saved.
-//! The index by key and the counts of bytes are made again when they are restored.
+//! The history has every event from the compacted revision on, and the items of the revision before
+//! it. Only [`Chunks`] are saved. The index by key and the counts of bytes are made again when they
+//! are restored.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -38,7 +39,16 @@ pub(super) struct History {
 impl Default for History {
     fn default() -> Self {
         let (chunks, by_key, dropped) = Default::default();
-        Self { revision: Revision(1), compacted: Revision(0), chunks, by_key, keys: 0, present_bytes: 0, past_bytes: 0, dropped }
+        Self {
+            revision: Revision(1),
+            compacted: Revision(0),
+            chunks,
+            by_key,
+            keys: 0,
+            present_bytes: 0,
+            past_bytes: 0,
+            dropped,
+        }
     }
 }
 
@@ -47,10 +57,12 @@ impl History {
     pub fn push(&mut self, version: Arc<Version>) -> Option<Arc<Version>> {
         let item = &version.0;
         // Most keys have one version, and a growing queue would begin with room for four.
-        let versions = self.by_key.entry(item.key.clone()).or_insert_with(|| VecDeque::with_capacity(1));
+        let versions =
+            self.by_key.entry(item.key.clone()).or_insert_with(|| VecDeque::with_capacity(1));
         let replaced = versions.back().filter(|last| !last.0.is_deletion()).cloned();
         if let Some(replaced) = &replaced {
-            (self.keys, self.present_bytes) = (self.keys - 1, self.present_bytes - replaced.0.bytes());
+            (self.keys, self.present_bytes) =
+                (self.keys - 1, self.present_bytes - replaced.0.bytes());
             self.past_bytes += replaced.0.bytes();
         }
         if item.is_deletion() {
@@ -73,11 +85,13 @@ impl History {
         item_at(self.by_key.get(key)?, revision)
     }
 
-    /// The versions of some keys from a position on, in their order. `None` if a walk along all versions may be quicker.
+    /// The versions of some keys from a position on, in their order. `None` if a walk along all
+    /// versions may be quicker.
     pub fn few_versions(&self, keys: &Keys, from: Position) -> Option<Vec<&Version>> {
         let mut found = Vec::new();
         for (count, (_, versions)) in self.by_key.range::<[u8], _>(keys.bounds()).enumerate() {
-            let new = versions.range(versions.partition_point(|version| version.position() < from)..);
+            let new =
+                versions.range(versions.partition_point(|version| version.position() < from)..);
             if count == FEW_KEYS || found.len() + new.len() > FEW_VERSIONS {
                 return None;
             }
@@ -87,16 +101,25 @@ impl History {
         Some(found)
     }
 
-    /// The items of some keys at a revision that is kept. `None` includes the transaction in flight.
-    pub fn range(&self, keys: &Keys, revision: Option<Revision>) -> impl DoubleEndedIterator<Item = &Item> {
+    /// The items of some keys at a revision that is kept. `None` includes the transaction in
+    /// flight.
+    pub fn range(
+        &self,
+        keys: &Keys,
+        revision: Option<Revision>,
+    ) -> impl DoubleEndedIterator<Item = &Item> {
         let revision = revision.unwrap_or(Revision(u64::MAX));
-        self.by_key.range::<[u8], _>(keys.bounds()).filter_map(move |(_, versions)| item_at(versions, revision))
+        self.by_key
+            .range::<[u8], _>(keys.bounds())
+            .filter_map(move |(_, versions)| item_at(versions, revision))
     }
 
     /// Checks that a revision can be read.
     pub fn keeps(&self, found: Revision) -> Result<(), Error> {
         match found {
-            _ if found > self.revision => Err(Error::FutureRevision { found, newest: self.revision }),
+            _ if found > self.revision => {
+                Err(Error::FutureRevision { found, newest: self.revision })
+            }
             _ if found < self.compacted => Err(self.too_old(found)),
             _ => Ok(()),
         }
@@ -106,10 +129,14 @@ impl History {
         Error::Compacted { found, oldest: self.compacted.max(Revision(1)), newest: self.revision }
     }
 
-    /// Drops the versions that only revisions before `oldest` need. It takes time for each event since the last compaction.
+    /// Drops the versions that only revisions before `oldest` need. It takes time for each event
+    /// since the last compaction.
     pub fn compact(&mut self, oldest: Revision) {
-        let passed = self.chunks.from((self.compacted, 0)).take_while(|version| version.0.modified < oldest);
-        for versions in Vec::from_iter(passed.cloned()).chunk_by(|one, other| one.0.modified == other.0.modified) {
+        let passed =
+            self.chunks.from((self.compacted, 0)).take_while(|version| version.0.modified < oldest);
+        for versions in Vec::from_iter(passed.cloned())
+            .chunk_by(|one, other| one.0.modified == other.0.modified)
+        {
             let events = versions.iter().map(|version| self.pass(version)).collect();
             self.dropped.push(versions[0].0.modified, events);
         }
@@ -118,9 +145,12 @@ impl History {
 
     /// Drops the version before this one, and a deletion itself.
     fn pass(&mut self, passed: &Arc<Version>) -> Written {
-        let Some(versions) = self.by_key.get_mut(&passed.0.key) else { return (Arc::clone(passed), None) };
+        let Some(versions) = self.by_key.get_mut(&passed.0.key) else {
+            return (Arc::clone(passed), None);
+        };
         let replaced = versions.pop_front_if(|first| first.position() < passed.position());
-        for needless in replaced.iter().chain(&versions.pop_front_if(|first| first.0.is_deletion())) {
+        for needless in replaced.iter().chain(&versions.pop_front_if(|first| first.0.is_deletion()))
+        {
             self.past_bytes -= needless.0.bytes();
             self.chunks.remove(needless);
         }

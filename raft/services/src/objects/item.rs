@@ -8,8 +8,11 @@ use serde::{Deserialize, Serialize};
 
 use super::limits::ITEM_BYTES;
 
-/// The number of a state of the store. An empty store has revision 1, and each change adds one. It jumps at a restore.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+/// The number of a state of the store. An empty store has revision 1, and each change adds one. It
+/// jumps at a restore.
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 #[serde(transparent)]
 pub struct Revision(pub u64);
 
@@ -86,7 +89,8 @@ pub struct Event {
     /// The item afterwards. That of a deletion has only its key and [`Item::modified`].
     #[serde(rename = "i")]
     pub item: Item,
-    /// The item before, if there was one and the watch [asks for it](super::Store::watch_with_previous).
+    /// The item before, if there was one and the watch [asks for
+    /// it](super::Store::watch_with_previous).
     #[serde(rename = "p", default, skip_serializing_if = "Option::is_none")]
     pub previous: Option<Item>,
 }

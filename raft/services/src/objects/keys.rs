@@ -48,7 +48,8 @@ impl Keys {
         }
     }
 
-    /// The bounds for a map. A map would panic at an end before the first key, so that range is made empty.
+    /// The bounds for a map. A map would panic at an end before the first key, so that range is
+    /// made empty.
     pub(super) fn bounds(&self) -> (Bound<&[u8]>, Bound<&[u8]>) {
         match self {
             Self::One(one) => (Bound::Included(one), Bound::Included(one)),
@@ -71,7 +72,9 @@ impl Keys {
     /// A prefix of all these keys.
     pub(super) fn stem(&self) -> Bytes {
         match self {
-            Self::Between(first, end) if *self != Self::prefix(first) => first.slice(..shared_length(first, end)),
+            Self::Between(first, end) if *self != Self::prefix(first) => {
+                first.slice(..shared_length(first, end))
+            }
             Self::One(first) | Self::Between(first, _) => first.clone(),
             Self::From(_) => Bytes::new(),
         }
@@ -81,7 +84,9 @@ impl Keys {
     pub(super) fn beyond(self, passed: &[u8], is_reversed: bool) -> Self {
         let next = || Bytes::from([passed, &[0]].concat());
         match self {
-            Self::One(first) | Self::Between(first, _) | Self::From(first) if is_reversed => Self::Between(first, copy(passed)),
+            Self::One(first) | Self::Between(first, _) | Self::From(first) if is_reversed => {
+                Self::Between(first, copy(passed))
+            }
             Self::One(one) => Self::Between(one.clone(), one),
             Self::Between(_, end) => Self::Between(next(), end),
             Self::From(_) => Self::From(next()),

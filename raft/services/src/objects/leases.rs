@@ -1,9 +1,11 @@
 //! The leases in the replicated state.
 //!
-//! Each grant and each renewal gives its lease a new *stamp*. A member that has seen a stamp for a whole time to live asks for
-//! the expiry of that stamp ([`super::expiry`]). The request has no effect if a renewal has come before it in the log.
+//! Each grant and each renewal gives its lease a new *stamp*. A member that has seen a stamp for a
+//! whole time to live asks for the expiry of that stamp ([`super::expiry`]). The request has no
+//! effect if a renewal has come before it in the log.
 //!
-//! The leases have a clock that only commands advance. The first tick after a stamp gives the lease its end by that clock.
+//! The leases have a clock that only commands advance. The first tick after a stamp gives the lease
+//! its end by that clock.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -77,15 +79,19 @@ impl Leases {
         Vec::from_iter(self.by_id.keys().copied()).into_iter().for_each(|id| drop(self.renew(id)));
     }
 
-    /// Advances the clock, unless another tick has come first. The sender had seen the stamps up to this one.
+    /// Advances the clock, unless another tick has come first. The sender had seen the stamps up to
+    /// this one.
     pub fn tick(&mut self, from_ns: u64, to_ns: u64, stamp: u64) -> bool {
         if from_ns != self.clock_ns || to_ns <= from_ns {
             return false;
         }
         self.clock_ns = to_ns;
         let began_ns = if mutant!(LeaseBeginsAtTheTickBefore) { from_ns } else { to_ns };
-        for (stamp, lease) in self.by_stamp.range_mut(..=stamp).rev().take_while(|(_, lease)| lease.end_ns.is_none()) {
-            self.by_end.insert((*lease.end_ns.insert(began_ns.saturating_add(lease.span_ns())), *stamp));
+        for (stamp, lease) in
+            self.by_stamp.range_mut(..=stamp).rev().take_while(|(_, lease)| lease.end_ns.is_none())
+        {
+            self.by_end
+                .insert((*lease.end_ns.insert(began_ns.saturating_add(lease.span_ns())), *stamp));
         }
         true
     }
@@ -110,7 +116,8 @@ impl Leases {
     }
 
     pub fn get(&self, id: LeaseId) -> Result<(Granted, &BTreeSet<Bytes>), Error> {
-        let found = self.by_id.get(&id).and_then(|(stamp, keys)| Some((*self.by_stamp.get(stamp)?, keys)));
+        let found =
+            self.by_id.get(&id).and_then(|(stamp, keys)| Some((*self.by_stamp.get(stamp)?, keys)));
         found.ok_or(Error::NoLease(id))
     }
 

@@ -1,4 +1,5 @@
-//! The limits of the store. The fixed ones decide commands, so they change only with a new version of the state machine.
+//! The limits of the store. The fixed ones decide commands, so they change only with a new version
+//! of the state machine.
 
 use std::time::Duration;
 
@@ -18,10 +19,12 @@ pub const TXN_OPS_MAX: u64 = 1_024;
 /// The largest transaction. Each condition and operation counts as an item.
 pub const TXN_BYTES_MAX: u64 = 960 << 10;
 
-/// The items in the answer to one transaction. Its ranges end after that, and say that there are more.
+/// The items in the answer to one transaction. Its ranges end after that, and say that there are
+/// more.
 pub const ANSWER_BYTES_MAX: u64 = 2 << 20;
 
-/// An item counts as its key, its value and so many bytes, which is about the memory that it takes beside them.
+/// An item counts as its key, its value and so many bytes, which is about the memory that it takes
+/// beside them.
 pub const ITEM_BYTES: u64 = 256;
 
 /// The shortest time to live of a lease.
@@ -30,7 +33,8 @@ pub const TTL_MIN: Duration = Duration::from_millis(100);
 /// The longest time to live of a lease.
 pub const TTL_MAX: Duration = Duration::from_secs(365 * 24 * 3_600);
 
-/// The limits that the cluster keeps in its state. [`Store::configure`](super::Store::configure) replaces them all.
+/// The limits that the cluster keeps in its state. [`Store::configure`](super::Store::configure)
+/// replaces them all.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Settings {
@@ -38,7 +42,8 @@ pub struct Settings {
     pub quota_bytes: u64,
     /// The store compacts all but so many revisions before the present one. Default 100,000.
     pub history_revisions: u64,
-    /// It compacts further if replaced and deleted items take more bytes than these. Default 256 MiB.
+    /// It compacts further if replaced and deleted items take more bytes than these. Default 256
+    /// MiB.
     pub history_bytes: u64,
 }
 

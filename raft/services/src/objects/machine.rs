@@ -1,6 +1,7 @@
 //! The state machine of the store: its commands, and its snapshots.
 //!
-//! Each command of version 1 keeps its bytes and its effect, so older members and clients take part. Version 2 only adds commands.
+//! Each command of version 1 keeps its bytes and its effect, so older members and clients take
+//! part. Version 2 only adds commands.
 //! Not here: transactions ([`super::transact`]).
 
 use std::sync::Arc;
@@ -28,7 +29,8 @@ use crate::mutants::mutant;
 /// The leases in one piece of a snapshot.
 const LEASES_PER_PIECE: usize = 1_024;
 
-/// The state machine of the store. A member is a `Raft<Objects>`, and [`Store`](super::Store) is its client.
+/// The state machine of the store. A member is a `Raft<Objects>`, and [`Store`](super::Store) is
+/// its client.
 #[derive(Debug, Default, Deserialize)]
 #[serde(try_from = "Saved")]
 pub struct Objects {
@@ -140,25 +142,33 @@ impl Machine for Objects {
     fn version_of(command: &Command) -> u32 {
         use Command::{Compact, Configure, Expire, Grant, Lease, Pull, Renew, Revoke, Txn, Usage};
         match command {
-            Txn(_) | Compact(_) | Configure(_) | Grant(_) | Renew(_) | Revoke(_) | Expire(_) | Lease(_) | Usage | Pull(_) => 1,
+            Txn(_) | Compact(_) | Configure(_) | Grant(_) | Renew(_) | Revoke(_) | Expire(_)
+            | Lease(_) | Usage | Pull(_) => 1,
             _ => 2,
         }
     }
 
     fn after_restore(epoch: &Epoch) -> Option<Command> {
-        Some(Command::Restored { cluster: epoch.cluster.0, began_us: epoch.began.as_micros().try_into().unwrap_or_default() })
+        Some(Command::Restored {
+            cluster: epoch.cluster.0,
+            began_us: epoch.began.as_micros().try_into().unwrap_or_default(),
+        })
     }
 
     fn apply(&mut self, command: Command, at: &Applying) -> Self::Answer {
         match command {
-            Command::Txn(txn) | Command::Exchange(txn) => return self.transact(txn, at.version).map(Answer::Txn),
+            Command::Txn(txn) | Command::Exchange(txn) => {
+                return self.transact(txn, at.version).map(Answer::Txn);
+            }
             Command::Grant(ttl) => {
                 check_ttl(ttl)?;
                 self.has_room(ITEM_BYTES)?;
                 return Ok(Answer::Granted(self.leases.grant(ttl), ttl));
             }
             Command::Renew(id) => return self.leases.renew(id).map(|ttl| Answer::Granted(id, ttl)),
-            Command::Compact(oldest) if oldest <= self.history.compacted => return Err(self.history.too_old(oldest)),
+            Command::Compact(oldest) if oldest <= self.history.compacted => {
+                return Err(self.history.too_old(oldest));
+            }
             Command::Compact(oldest) => {
                 self.history.keeps(oldest)?;
                 self.history.compact(oldest);
@@ -168,13 +178,21 @@ impl Machine for Objects {
                 self.settings = Settings::default().with_quota(bytes);
             }
             Command::SetQuota(bytes) => self.settings = self.settings.with_quota(bytes),
-            Command::SetHistory { revisions, bytes } => self.settings = self.settings.with_history(revisions, bytes),
-            Command::Tick { from_ns, to_ns, stamp } => return Ok(Answer::Ticked(self.leases.tick(from_ns, to_ns, stamp))),
+            Command::SetHistory { revisions, bytes } => {
+                self.settings = self.settings.with_history(revisions, bytes)
+            }
+            Command::Tick { from_ns, to_ns, stamp } => {
+                return Ok(Answer::Ticked(self.leases.tick(from_ns, to_ns, stamp)));
+            }
             Command::Restored { cluster, began_us } => self.begin_epoch(cluster, began_us),
             Command::Revoke(id) => self.end_lease(id)?,
             Command::Expire(stamps) => {
                 for stamp in stamps {
-                    self.leases.by_stamp.get(&stamp).map(|lease| lease.id).map_or(Ok(()), |id| self.end_lease(id))?;
+                    self.leases
+                        .by_stamp
+                        .get(&stamp)
+                        .map(|lease| lease.id)
+                        .map_or(Ok(()), |id| self.end_lease(id))?;
                 }
             }
             // The answer to a command must not depend on the events that this member has dropped.
@@ -193,9 +211,15 @@ impl Machine for Objects {
             Command::Lease(id) => self.lease(id).map(Answer::Lease),
             Command::Usage => Ok(Answer::Usage(self.usage())),
             Command::Pull(wants) => Ok(Answer::Pages(self.history.pull(&wants))),
-            Command::Follow { wants, are_current } => Ok(Answer::Pages(self.history.follow(&wants, are_current))),
-            Command::Touched(from) => Ok(Answer::Touched(self.history.touched(from), self.history.revision.next())),
-            Command::Unindexed { index, keys, revision } => self.unindexed(&index, &keys, revision).map(Answer::Keys),
+            Command::Follow { wants, are_current } => {
+                Ok(Answer::Pages(self.history.follow(&wants, are_current)))
+            }
+            Command::Touched(from) => {
+                Ok(Answer::Touched(self.history.touched(from), self.history.revision.next()))
+            }
+            Command::Unindexed { index, keys, revision } => {
+                self.unindexed(&index, &keys, revision).map(Answer::Keys)
+            }
             _ => return None,
         })
     }
@@ -205,14 +229,20 @@ impl Machine for Objects {
         let empty = || {
             let mut piece = Self { settings: self.settings, epoch: self.epoch, ..Self::default() };
             piece.leases.clock_ns = self.leases.clock_ns;
-            (piece.history.revision, piece.history.compacted) = (self.history.revision, self.history.compacted);
-            piece.leases.stamp = if mutant!(SnapshotForgetsTheStamp) { 0 } else { self.leases.stamp };
+            (piece.history.revision, piece.history.compacted) =
+                (self.history.revision, self.history.compacted);
+            piece.leases.stamp =
+                if mutant!(SnapshotForgetsTheStamp) { 0 } else { self.leases.stamp };
             piece
         };
         let (mut pieces, mut leases) = (Vec::new(), self.leases.by_stamp.iter().peekable());
         while pieces.is_empty() || leases.peek().is_some() {
             let mut piece = empty();
-            piece.leases.by_stamp = leases.by_ref().take(LEASES_PER_PIECE).map(|(stamp, lease)| (*stamp, *lease)).collect();
+            piece.leases.by_stamp = leases
+                .by_ref()
+                .take(LEASES_PER_PIECE)
+                .map(|(stamp, lease)| (*stamp, *lease))
+                .collect();
             pieces.push(piece);
         }
         for chunk in self.history.chunks.split() {
@@ -281,14 +311,20 @@ impl Objects {
     }
 
     fn restore(&mut self, saved: Saved) -> Result<(), String> {
-        let Saved { settings, revision, compacted, stamp, leases, versions, clock_ns, epoch } = saved;
+        let Saved { settings, revision, compacted, stamp, leases, versions, clock_ns, epoch } =
+            saved;
         (self.leases.clock_ns, self.epoch) = (clock_ns, epoch);
         (self.settings, self.history.revision, self.history.compacted, self.leases.stamp) =
             (settings, revision, compacted, stamp);
         leases.into_iter().for_each(|lease| self.leases.insert(lease));
         for version in versions {
-            if self.history.chunks.last() >= Some(version.position()) || version.0.modified > revision {
-                return Err(format!("found an item of revision {} out of its order", version.0.modified));
+            if self.history.chunks.last() >= Some(version.position())
+                || version.0.modified > revision
+            {
+                return Err(format!(
+                    "found an item of revision {} out of its order",
+                    version.0.modified
+                ));
             }
             self.add(version);
         }

@@ -1,4 +1,5 @@
-//! The work of each member for its [room](super::room): it measures its volume, reports a lack of room, and frees some.
+//! The work of each member for its [room](super::room): it measures its volume, reports a lack of
+//! room, and frees some.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -16,7 +17,8 @@ use crate::peers::Peers;
 /// The least and the most time between two measurements.
 const ROUND_NS: (u64, u64) = (2_000_000, 500_000_000);
 
-/// The least and the most pause after a snapshot. It doubles while snapshots do not end a shortage and the state keeps its size.
+/// The least and the most pause after a snapshot. It doubles while snapshots do not end a shortage
+/// and the state keeps its size.
 const REST_NS: (u64, u64) = (10_000_000, 300_000_000_000);
 
 /// A leader that stays full for so long transfers leadership. A snapshot often makes room sooner.
@@ -30,8 +32,14 @@ const SAVED_ITEM_BYTES: u64 = 64;
 
 pub(super) async fn tend<E: Env>(raft: Raft<Objects, E>) {
     let Some(room) = raft.space::<Room>().filter(|room| room.level().is_some()) else { return };
-    let maintenance = Maintenance { raft: &raft, room, needs_snapshot: Notify::new(), is_full: Notify::new() };
-    tokio::join!(biased; maintenance.keep_measuring(), maintenance.take_snapshots(), maintenance.transfer_leadership());
+    let maintenance =
+        Maintenance { raft: &raft, room, needs_snapshot: Notify::new(), is_full: Notify::new() };
+    tokio::join!(
+        biased;
+        maintenance.keep_measuring(),
+        maintenance.take_snapshots(),
+        maintenance.transfer_leadership()
+    );
 }
 
 struct Maintenance<'a, E: Env> {
@@ -86,16 +94,23 @@ impl<E: Env> Maintenance<'_, E> {
         }
         let problem = (level.credit() == 0).then(|| {
             format!(
-                "node {} has no room for more data, so it refuses puts as a leader, and may lag as a follower; keys and history may \
-                 take a third of its volume; lower `set_history`, delete keys and compact, or enlarge the volume",
+                "node {} has no room for more data, so it refuses puts as a leader, and may lag as \
+                 a follower; keys and history may take a third of its volume; lower `set_history`, \
+                 delete keys and compact, or enlarge the volume",
                 self.raft.id()
             )
         });
         self.raft.report(ProblemKind::Space, problem);
     }
 
-    /// No compaction reaches the deletions of the newest revision. A full member completes it as soon as there is a later one.
-    async fn compact_deletion(&self, level: &Level, usage: &Usage, deletion: &mut Option<Revision>) -> Result<(), Failure> {
+    /// No compaction reaches the deletions of the newest revision. A full member completes it as
+    /// soon as there is a later one.
+    async fn compact_deletion(
+        &self,
+        level: &Level,
+        usage: &Usage,
+        deletion: &mut Option<Revision>,
+    ) -> Result<(), Failure> {
         if level.state.needs_revision {
             *deletion = Some(usage.revision);
         } else if *deletion == Some(usage.oldest) && level.credit() == 0 {
@@ -108,15 +123,23 @@ impl<E: Env> Maintenance<'_, E> {
         let (raft, mut rest_ns) = (self.raft.within(Duration::MAX), REST_NS.0);
         loop {
             self.needs_snapshot.notified().await;
-            // A snapshot needs a new entry. The last one may have left the log to a follower that has caught up since.
+            // A snapshot needs a new entry. The last one may have left the log to a follower that
+            // has caught up since.
             let status = raft.status();
             if status.snapshot.index >= status.applied_index {
                 drop(self.raft.apply(Command::Usage).await);
             }
             drop(raft.snapshot().await);
 
-            let (until, state) = (raft.env().now().plus_ns(rest_ns), self.room.level().map(|level| level.state.bytes));
-            let is_stuck = || self.room.level().is_some_and(|it| it.needs_snapshot() && Some(it.state.bytes) == state);
+            let (until, state) = (
+                raft.env().now().plus_ns(rest_ns),
+                self.room.level().map(|level| level.state.bytes),
+            );
+            let is_stuck = || {
+                self.room
+                    .level()
+                    .is_some_and(|it| it.needs_snapshot() && Some(it.state.bytes) == state)
+            };
             self.room.runs_low.notify_one();
             self.pause(REST_NS.0).await;
             while is_stuck() && raft.env().now() < until {
@@ -131,7 +154,12 @@ impl<E: Env> Maintenance<'_, E> {
             self.is_full.notified().await;
             self.pause(TRANSFER_AFTER_NS).await;
             let stays_full = self.room.level().is_some_and(|level| level.credit() == 0);
-            if let Some(successor) = self.room.budget.successor().filter(|_| stays_full && self.raft.status().is_leader()) {
+            if let Some(successor) = self
+                .room
+                .budget
+                .successor()
+                .filter(|_| stays_full && self.raft.status().is_leader())
+            {
                 drop(self.raft.hand_over_to(successor).await);
                 self.pause(TRANSFER_PAUSE_NS).await;
             }

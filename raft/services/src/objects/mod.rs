@@ -13,6 +13,7 @@ mod keys;
 mod leases;
 pub mod limits;
 mod machine;
+mod maintenance;
 mod pages;
 mod pump;
 mod quiet;
@@ -21,7 +22,6 @@ mod store;
 mod table;
 mod transact;
 mod txn;
-mod maintenance;
 mod watch;
 
 pub use self::error::{Error, Part};

@@ -65,7 +65,10 @@ impl Work {
 }
 
 /// The next page for each of the first watches, as far as one answer goes.
-fn pages(wants: &[Want], page: impl Fn(&Want, &mut Work) -> Result<Page, Error>) -> Vec<Result<Page, Error>> {
+fn pages(
+    wants: &[Want],
+    page: impl Fn(&Want, &mut Work) -> Result<Page, Error>,
+) -> Vec<Result<Page, Error>> {
     let (mut pages, mut all) = (Vec::new(), Work::default());
     for want in wants {
         let mut work = Work::default();
@@ -95,34 +98,55 @@ impl History {
                 return Err(self.too_old(want.from.0));
             }
             let dropped = self.dropped.from(want.from.0).flat_map(|remains| &remains.events);
-            // The dropped events of other keys end no page, because the watch might not get a second one.
+            // The dropped events of other keys end no page, because the watch might not get a
+            // second one.
             let mut looks = 0;
             let dropped = dropped.inspect(|_| looks += 1);
-            let dropped = dropped.filter(|(version, _)| version.position() >= want.from && want.keys.contains(&version.0.key));
+            let dropped = dropped.filter(|(version, _)| {
+                version.position() >= want.from && want.keys.contains(&version.0.key)
+            });
             let dropped = dropped.map(|(version, replaced)| (&**version, replaced.as_deref()));
             let from = want.from.max((self.compacted, 0));
             let page = match self.few_versions(&want.keys, from) {
-                Some(few) => self.page(want, dropped.chain(few.into_iter().map(|version| (version, None))), work),
-                None => self.page(want, dropped.chain(self.chunks.from(from).map(|version| (&**version, None))), work),
+                Some(few) => self.page(
+                    want,
+                    dropped.chain(few.into_iter().map(|version| (version, None))),
+                    work,
+                ),
+                None => self.page(
+                    want,
+                    dropped.chain(self.chunks.from(from).map(|version| (&**version, None))),
+                    work,
+                ),
             };
             work.looks += looks;
             Ok(page)
         })
     }
 
-    /// Returns whether a watch gets dropped events. A slow reader gets them only if a large revision has cut the history short.
+    /// Returns whether a watch gets dropped events. A slow reader gets them only if a large
+    /// revision has cut the history short.
     fn may_catch_up(&self, Want { keys, from: (from, _), .. }: &Want, is_current: bool) -> bool {
         if !self.dropped.reaches(*from) || mutant!(LargeDeletionEndsOtherWatches) {
             return false;
         }
         // A key that is older than these revisions was deleted in none of them.
-        let is_older = matches!(keys, Keys::One(key) if self.get(key).is_some_and(|item| item.created < *from));
-        let is_whole = || is_older || !self.dropped.from(*from).any(|remains| remains.may_lack(keys));
-        (is_current || *from <= self.dropped.last_large) && (is_whole() || mutant!(WatchMissesALargeDeletion))
+        let is_older = matches!(
+            keys, Keys::One(key) if self.get(key).is_some_and(|item| item.created < *from)
+        );
+        let is_whole =
+            || is_older || !self.dropped.from(*from).any(|remains| remains.may_lack(keys));
+        (is_current || *from <= self.dropped.last_large)
+            && (is_whole() || mutant!(WatchMissesALargeDeletion))
     }
 
     /// A dropped version comes with the one that it has replaced.
-    fn page<'a>(&self, want: &Want, versions: impl Iterator<Item = (&'a Version, Option<&'a Version>)>, work: &mut Work) -> Page {
+    fn page<'a>(
+        &self,
+        want: &Want,
+        versions: impl Iterator<Item = (&'a Version, Option<&'a Version>)>,
+        work: &mut Work,
+    ) -> Page {
         let mut events = Vec::new();
         for (version @ Version(item, _), replaced) in versions {
             if work.fills(1) {
@@ -131,7 +155,10 @@ impl History {
             work.looks += 1;
             if want.keys.contains(&item.key) {
                 let kept = || self.get_at(&item.key, Revision(item.modified.0.saturating_sub(1)));
-                let previous = want.with_previous.then(|| replaced.map(|version| &version.0).or_else(kept)).flatten();
+                let previous = want
+                    .with_previous
+                    .then(|| replaced.map(|version| &version.0).or_else(kept))
+                    .flatten();
                 work.bytes += item.bytes() + previous.map_or(0, Item::bytes);
                 events.push(Event { item: item.clone(), previous: previous.cloned() });
             }
@@ -139,17 +166,21 @@ impl History {
         Page { events, next: want.from.max((self.revision.next(), 0)), is_last: true }
     }
 
-    /// Ranges that include each key with an event from a revision on. `None` if they are too many, or not known.
+    /// Ranges that include each key with an event from a revision on. `None` if they are too many,
+    /// or not known.
     pub fn touched(&self, from: Revision) -> Option<Vec<Keys>> {
         if from < self.compacted && !self.dropped.reaches(from) {
             return None;
         }
-        let dropped = self.dropped.from(from).flat_map(|remains| &remains.events).map(|(version, _)| version);
-        let written =
-            dropped.chain(self.chunks.from((from.max(self.compacted), 0))).map(|version| Keys::One(version.0.key.clone()));
+        let dropped =
+            self.dropped.from(from).flat_map(|remains| &remains.events).map(|(version, _)| version);
+        let written = dropped
+            .chain(self.chunks.from((from.max(self.compacted), 0)))
+            .map(|version| Keys::One(version.0.key.clone()));
         let deleted = self.dropped.from(from).flat_map(|remains| &remains.deleted).cloned();
         let all = Vec::from_iter(written.chain(deleted).take(TOUCHED_MAX));
-        let are_few = all.len() < TOUCHED_MAX && all.iter().map(Keys::length).sum::<usize>() <= TOUCHED_BYTES_MAX;
+        let are_few = all.len() < TOUCHED_MAX
+            && all.iter().map(Keys::length).sum::<usize>() <= TOUCHED_BYTES_MAX;
         are_few.then(|| BTreeSet::from_iter(all).into_iter().collect())
     }
 }

@@ -1,10 +1,12 @@
 //! The task that fetches events for all watches of a client.
 //!
-//! Members keep nothing for a watch. A watch is a position in the history, which is the same at all members, so any of them serves
-//! its next page. One request carries the positions of all watches that want a page, and equal ones only once. A watch wants a page
-//! only when its reader has begun the one before, so a slow reader costs two pages and delays nobody.
+//! Members keep nothing for a watch. A watch is a position in the history, which is the same at all
+//! members, so any of them serves its next page. One request carries the positions of all watches
+//! that want a page, and equal ones only once. A watch wants a page only when its reader has begun
+//! the one before, so a slow reader costs two pages and delays nobody.
 //!
-//! Read next: [`super::quiet`] keeps the watches whose page was empty, and [`super::pages`] is the member's side.
+//! Read next: [`super::quiet`] keeps the watches whose page was empty, and [`super::pages`] is the
+//! member's side.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -34,7 +36,8 @@ const PAUSE_NS: u64 = 100_000_000;
 /// So few quiet watches ask for their pages at once, which saves their next event a request.
 const FEW: usize = 8;
 
-/// Quiet watches rest between two requests, for this part of the time since the last one became quiet.
+/// Quiet watches rest between two requests, for this part of the time since the last one became
+/// quiet.
 const REST_PART: u64 = 8;
 const REST_MAX_NS: u64 = 100_000_000;
 
@@ -131,7 +134,8 @@ impl<E: Env> Pump<E> {
     /// Works as long as a watch wants a page.
     async fn run(self: Arc<Self>) {
         let (due, quiet, quiet_needs, quiet_since, rests_until, is_old_until) = Default::default();
-        let mut task = Task { pump: &self, due, quiet, quiet_needs, quiet_since, rests_until, is_old_until };
+        let mut task =
+            Task { pump: &self, due, quiet, quiet_needs, quiet_since, rests_until, is_old_until };
         let ended = tokio::select! {
             biased;
             why = self.link.ended() => Err(why.into()),
@@ -172,11 +176,18 @@ impl<E: Env> Task<'_, E> {
     async fn work(&mut self) -> Result<(), Error> {
         let (client, changed) = (&self.pump.link.client, &self.pump.changed);
         while self.has_watches() {
-            let (asked, rests) = (self.pump.wants().all.values().map(|it| it.needs).min(), self.now() < self.rests_until);
-            let needs = asked.into_iter().chain((self.quiet.count > 0 && !rests).then_some(self.quiet_needs)).min();
+            let (asked, rests) = (
+                self.pump.wants().all.values().map(|it| it.needs).min(),
+                self.now() < self.rests_until,
+            );
+            let needs = asked
+                .into_iter()
+                .chain((self.quiet.count > 0 && !rests).then_some(self.quiet_needs))
+                .min();
             let applied = tokio::select! {
                 biased;
-                applied = client.wait_applied(needs.unwrap_or_default()), if needs.is_some() => applied,
+                applied = client.wait_applied(needs.unwrap_or_default()),
+                if needs.is_some() => applied,
                 () = client.env().sleep_until(self.rests_until), if rests => continue,
                 () = changed.notified() => continue,
             };
@@ -204,13 +215,16 @@ impl<E: Env> Task<'_, E> {
 
     /// Serves all watches that may have an event up to an entry.
     async fn round(&mut self, applied: LogIndex) -> Result<(), Error> {
-        self.due.extend(self.pump.wants().all.extract_if(.., |_, readers| readers.needs <= applied));
+        self.due
+            .extend(self.pump.wants().all.extract_if(.., |_, readers| readers.needs <= applied));
         self.serve(applied, false).await?;
         if self.quiet.count > 0 && self.quiet_needs <= applied && self.rests_until <= self.now() {
             self.wake(applied).await?;
             self.serve(applied, true).await?;
-            // A member of version 1 keeps no dropped events, so a rest could let a compaction pass these watches.
-            let quiet_ns = if self.is_old() { 0 } else { self.now().0.saturating_sub(self.quiet_since.0) };
+            // A member of version 1 keeps no dropped events, so a rest could let a compaction pass
+            // these watches.
+            let quiet_ns =
+                if self.is_old() { 0 } else { self.now().0.saturating_sub(self.quiet_since.0) };
             self.rests_until = self.now().plus_ns((quiet_ns / REST_PART).min(REST_MAX_NS));
         }
         Ok(())
@@ -239,12 +253,23 @@ impl<E: Env> Task<'_, E> {
                 bytes += want.keys.length();
                 bytes <= KEYS_BYTES_MAX
             };
-            let wants = Vec::from_iter(self.due.iter().map(|(want, _)| want).take(WANTS_MAX).take_while(fits).cloned());
-            let query = if self.is_old() { Command::Pull(wants) } else { Command::Follow { wants, are_current } };
+            let wants = Vec::from_iter(
+                self.due.iter().map(|(want, _)| want).take(WANTS_MAX).take_while(fits).cloned(),
+            );
+            let query = if self.is_old() {
+                Command::Pull(wants)
+            } else {
+                Command::Follow { wants, are_current }
+            };
             match self.read(applied, query).await? {
-                Some((index, Answer::Pages(pages))) if (1..=self.due.len()).contains(&pages.len()) => {
-                    let (served, quiet) = (Vec::from_iter(self.due.drain(..pages.len())), self.quiet.count);
-                    served.into_iter().zip(pages).for_each(|((want, readers), page)| self.deliver(want, readers, index, page));
+                Some((index, Answer::Pages(pages)))
+                    if (1..=self.due.len()).contains(&pages.len()) =>
+                {
+                    let (served, quiet) =
+                        (Vec::from_iter(self.due.drain(..pages.len())), self.quiet.count);
+                    served.into_iter().zip(pages).for_each(|((want, readers), page)| {
+                        self.deliver(want, readers, index, page)
+                    });
                     if !are_current && self.quiet.count > quiet {
                         (self.quiet_since, self.rests_until) = (self.now(), self.now());
                     }
@@ -257,20 +282,32 @@ impl<E: Env> Task<'_, E> {
     }
 
     /// Returns an answer and its entry, or `None` if another try may help.
-    async fn read(&mut self, applied: LogIndex, query: Command) -> Result<Option<(LogIndex, Answer)>, Error> {
+    async fn read(
+        &mut self,
+        applied: LogIndex,
+        query: Command,
+    ) -> Result<Option<(LogIndex, Answer)>, Error> {
         let (client, is_new) = (&self.pump.link.client, !matches!(query, Command::Pull(_)));
         match client.read_at_least::<Objects>(applied, query).await {
             Ok(done) => return Ok(Some((done.index, done.answer?))),
             Err(Failure::Invalid(_)) if is_new && !mutant!(WatchNeedsNewMembers) => {
                 self.is_old_until = self.now().plus_ns(OLD_NS);
             }
-            Err(Failure::OutOfTime(_)) => client.env().sleep_until(self.now().plus_ns(PAUSE_NS)).await,
+            Err(Failure::OutOfTime(_)) => {
+                client.env().sleep_until(self.now().plus_ns(PAUSE_NS)).await
+            }
             Err(failure) => return Err(failure.into()),
         }
         Ok(None)
     }
 
-    fn deliver(&mut self, want: Want, readers: Readers, index: LogIndex, page: Result<Page, Error>) {
+    fn deliver(
+        &mut self,
+        want: Want,
+        readers: Readers,
+        index: LogIndex,
+        page: Result<Page, Error>,
+    ) {
         let Page { events, next, is_last } = match page {
             Ok(page) => page,
             Err(error) => return readers.tell(&Err(error)),
@@ -278,10 +315,13 @@ impl<E: Env> Task<'_, E> {
         let needs = if is_last { index.next() } else { index };
         if !events.is_empty() || want.from.1 > 0 {
             let revisions = events.chunk_by(|one, other| one.item.modified == other.item.modified);
-            let changes = revisions.map(|events| Change { revision: events[0].item.modified, events: events.into() }).collect();
+            let changes = revisions
+                .map(|events| Change { revision: events[0].item.modified, events: events.into() })
+                .collect();
             readers.tell(&Ok(Delivery { changes, next, needs }));
         } else if is_last {
-            self.quiet_needs = if self.quiet.count == 0 { needs } else { needs.min(self.quiet_needs) };
+            self.quiet_needs =
+                if self.quiet.count == 0 { needs } else { needs.min(self.quiet_needs) };
             self.quiet.add(Want { from: next, ..want }, readers);
         } else {
             self.pump.wants().add(Want { from: next, ..want }, Readers { needs, ..readers });

@@ -1,7 +1,8 @@
 //! The watches of a client that have all events so far.
 //!
-//! They share one position, so a write of another key moves them all at once. They are sorted by their *stems*: the prefix that all
-//! keys of a watch share. So a changed key finds its watches without a look at the others.
+//! They share one position, so a write of another key moves them all at once. They are sorted by
+//! their *stems*: the prefix that all keys of a watch share. So a changed key finds its watches
+//! without a look at the others.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -29,7 +30,10 @@ impl Quiet {
             self.next = want.from.0;
         }
         self.count += 1;
-        self.by_stem.entry(want.keys.stem()).or_insert_with(|| Vec::with_capacity(1)).push((want, readers));
+        self.by_stem
+            .entry(want.keys.stem())
+            .or_insert_with(|| Vec::with_capacity(1))
+            .push((want, readers));
     }
 
     /// Takes out the watches that concern any of these keys.
@@ -49,16 +53,21 @@ impl Quiet {
 
     /// Removes the watches that were dropped.
     pub fn sweep(&mut self) {
-        self.by_stem.values_mut().for_each(|watches| watches.retain_mut(|(_, readers)| readers.sweep()));
+        self.by_stem
+            .values_mut()
+            .for_each(|watches| watches.retain_mut(|(_, readers)| readers.sweep()));
         self.by_stem.retain(|_, watches| !watches.is_empty());
         self.count = self.by_stem.values().map(Vec::len).sum();
     }
 
     /// The stems among some keys, and those that are a prefix of the first key.
     fn stems(&self, keys: &Keys) -> Vec<Bytes> {
-        let mut stems = Vec::from_iter(self.by_stem.range::<[u8], _>(keys.bounds()).map(|(stem, _)| stem.clone()));
+        let mut stems = Vec::from_iter(
+            self.by_stem.range::<[u8], _>(keys.bounds()).map(|(stem, _)| stem.clone()),
+        );
         let (first, mut end) = (keys.first(), Bound::Excluded(&keys.first()[..]));
-        while let Some((stem, _)) = self.by_stem.range::<[u8], _>((Bound::Unbounded, end)).next_back()
+        while let Some((stem, _)) =
+            self.by_stem.range::<[u8], _>((Bound::Unbounded, end)).next_back()
             && !mutant!(QuietPrefixIsNotWoken)
         {
             end = if first.starts_with(stem) {

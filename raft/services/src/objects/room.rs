@@ -1,7 +1,8 @@
 //! The room on a member's volume, and the commands that it refuses for lack of it.
 //!
-//! Room is freed only by a new snapshot, which must fit beside the old one. So a member has two limits: its state takes at most a
-//! third of the volume, and a *margin* stays free beside the next snapshot. Deletions and commands in flight use that margin.
+//! Room is freed only by a new snapshot, which must fit beside the old one. So a member has two
+//! limits: its state takes at most a third of the volume, and a *margin* stays free beside the next
+//! snapshot. Deletions and commands in flight use that margin.
 //!
 //! Not here: the measurements ([`super::maintenance`]), the room of the others ([`crate::peers`]).
 
@@ -18,21 +19,26 @@ use super::{Command, Objects, Op};
 use crate::lock;
 use crate::peers::{Budget, STANDING, Standing};
 
-/// The state may take this part of the volume. Raft keeps a snapshot, and reserves a quarter more than that for the next one.
+/// The state may take this part of the volume. Raft keeps a snapshot, and reserves a quarter more
+/// than that for the next one.
 const STATE_PART: u64 = 3;
 
-/// A segment of Raft's log has this part of the volume, in these steps, because room is freed in segments.
+/// A segment of Raft's log has this part of the volume, in these steps, because room is freed in
+/// segments.
 const SEGMENT_PART: u64 = 128;
 const SEGMENT_STEP_BYTES: u64 = 512 << 10;
 
-/// The margin holds the commands in flight four times. By Raft's defaults, those have at most 64 MiB.
+/// The margin holds the commands in flight four times. By Raft's defaults, those have at most 64
+/// MiB.
 const MARGIN_SEGMENTS: u64 = 8;
 const MARGIN_BYTES_MAX: u64 = 256 << 20;
 
-/// The volume is measured again after so many bytes of commands at the latest, because other programs may fill it.
+/// The volume is measured again after so many bytes of commands at the latest, because other
+/// programs may fill it.
 const UNMEASURED_BYTES_MAX: u64 = 16 << 20;
 
-/// The credit of a state that needs a revision. Other commands count too, and must leave some for a put.
+/// The credit of a state that needs a revision. Other commands count too, and must leave some for a
+/// put.
 const REVISION_BYTES: u64 = 64 << 10;
 
 #[derive(Default)]
@@ -59,7 +65,8 @@ pub(super) struct Level {
 pub(super) struct State {
     /// An upper bound of its length in a snapshot.
     pub bytes: u64,
-    /// True if only a further revision lets a large deletion be compacted. One put must be admitted then.
+    /// True if only a further revision lets a large deletion be compacted. One put must be admitted
+    /// then.
     pub needs_revision: bool,
 }
 
@@ -69,7 +76,8 @@ impl Level {
         self.disk.free.saturating_sub(snapshot_bytes.saturating_sub(self.disk.reserved))
     }
 
-    /// The bytes of puts that leave so much room. Each is stored twice: in the log, and in the next snapshot.
+    /// The bytes of puts that leave so much room. Each is stored twice: in the log, and in the next
+    /// snapshot.
     const fn puts_leaving(&self, margin: u64) -> u64 {
         self.free_beside(self.state.bytes).saturating_sub(margin) / 2
     }
@@ -80,8 +88,12 @@ impl Level {
 
     /// The bytes of puts that may still be proposed for this member.
     pub fn credit(&self) -> u64 {
-        let measured = self.puts_leaving(self.margin).min(self.state_bytes_max().saturating_sub(self.state.bytes));
-        measured.max(if self.state.needs_revision { REVISION_BYTES } else { 0 }).saturating_sub(self.admitted)
+        let measured = self
+            .puts_leaving(self.margin)
+            .min(self.state_bytes_max().saturating_sub(self.state.bytes));
+        measured
+            .max(if self.state.needs_revision { REVISION_BYTES } else { 0 })
+            .saturating_sub(self.admitted)
     }
 
     /// Returns whether room is short, and a snapshot both fits and would free some.
@@ -99,14 +111,19 @@ impl Room {
         *lock(&self.level)
     }
 
-    /// Replaces the level. The commands that were admitted since the level `before` the measurement still count.
+    /// Replaces the level. The commands that were admitted since the level `before` the measurement
+    /// still count.
     pub fn note(&self, before: &Level, disk: DiskUsage, state: State) -> Level {
-        let (measured, level) = (Level { disk, state, admitted: 0, is_tended: true, ..*before }, &mut *lock(&self.level));
+        let (measured, level) = (
+            Level { disk, state, admitted: 0, is_tended: true, ..*before },
+            &mut *lock(&self.level),
+        );
         *level = level.map(|now| Level { admitted: now.admitted - before.admitted, ..measured });
         measured
     }
 
-    /// Counts a command, unless it needs room and there is none. Only a member without room decodes it.
+    /// Counts a command, unless it needs room and there is none. Only a member without room decodes
+    /// it.
     fn admit(&self, command: &[u8], has_room: impl FnOnce(&Level) -> bool) -> bool {
         let Some(level) = &mut *lock(&self.level) else { return true };
         let is_admitted = has_room(level) || !needs_room(command);
@@ -134,24 +151,31 @@ impl Space for Room {
 
     fn may_store(&self, command: &[u8]) -> bool {
         self.admit(command, |level| {
-            !level.is_tended || level.credit() > 0 || level.puts_leaving(level.margin / 2) > level.admitted
+            !level.is_tended
+                || level.credit() > 0
+                || level.puts_leaving(level.margin / 2) > level.admitted
         })
     }
 
     fn may_receive(&self, snapshot_bytes: u64) -> bool {
         // The snapshot takes the place of the reserve.
-        let fits = |Level { disk, margin, .. }| (disk.free + disk.reserved).saturating_sub(snapshot_bytes) > margin / 4;
+        let fits = |Level { disk, margin, .. }| {
+            (disk.free + disk.reserved).saturating_sub(snapshot_bytes) > margin / 4
+        };
         self.level().is_none_or(fits)
     }
 
     fn fit(&self, disk: &DiskUsage, Config { log, limits, .. }: &mut Config) {
-        let segment_bytes = (disk.capacity() / SEGMENT_PART / SEGMENT_STEP_BYTES).max(1) * SEGMENT_STEP_BYTES;
+        let segment_bytes =
+            (disk.capacity() / SEGMENT_PART / SEGMENT_STEP_BYTES).max(1) * SEGMENT_STEP_BYTES;
         let margin = (MARGIN_SEGMENTS * segment_bytes).min(MARGIN_BYTES_MAX);
         if log.segment_bytes == Log::default().segment_bytes {
             log.segment_bytes = log.segment_bytes.min(segment_bytes);
         }
-        limits.uncommitted_bytes_max = limits.uncommitted_bytes_max.min(2 * segment_bytes).max(limits.command_bytes_max);
-        limits.inflight_bytes_max = limits.inflight_bytes_max.min(2 * segment_bytes).max(limits.append_bytes_max);
+        limits.uncommitted_bytes_max =
+            limits.uncommitted_bytes_max.min(2 * segment_bytes).max(limits.command_bytes_max);
+        limits.inflight_bytes_max =
+            limits.inflight_bytes_max.min(2 * segment_bytes).max(limits.append_bytes_max);
 
         let state = State { bytes: disk.snapshot, needs_revision: false };
         lock(&self.level).get_or_insert(Level { disk: *disk, state, margin, ..Level::default() });

@@ -29,8 +29,9 @@ const PAUSE_NS: u64 = 20_000_000;
 
 /// A client of the store. Clones are cheap, and share their connections.
 ///
-/// Each change takes effect exactly once, and each read is linearizable unless it is [local](Self::local). A call has a
-/// [time limit](Self::within), and its future may be dropped at any time.
+/// Each change takes effect exactly once, and each read is linearizable unless it is
+/// [local](Self::local). A call has a [time limit](Self::within), and its future may be dropped at
+/// any time.
 #[derive(Clone)]
 pub struct Store<E: Env = Standard> {
     link: Link<Objects, E>,
@@ -69,7 +70,8 @@ impl<E: Env> fmt::Debug for Store<E> {
 }
 
 impl Store {
-    /// Connects over TCP to the cluster of the first address at which a member answers. [`Self::over`] takes any other network.
+    /// Connects over TCP to the cluster of the first address at which a member answers.
+    /// [`Self::over`] takes any other network.
     ///
     /// # Errors
     /// The trouble at each address, if no member answers.
@@ -80,7 +82,8 @@ impl Store {
 
 /// The ways to the cluster.
 impl<E: Env> Store<E> {
-    /// The store through a member in this process. It keeps that member running, as a clone of the handle does.
+    /// The store through a member in this process. It keeps that member running, as a clone of the
+    /// handle does.
     ///
     /// # Errors
     /// The reason why the member has ended.
@@ -88,14 +91,20 @@ impl<E: Env> Store<E> {
         Ok(Self::of(Link::at(member)?))
     }
 
-    /// The store through a client, which may use TLS or [another way to read](ClusterClient::reading).
+    /// The store through a client, which may use TLS or [another way to
+    /// read](ClusterClient::reading).
     #[must_use]
     pub fn over(client: ClusterClient<E>) -> Self {
         Self::of(Link::over(client))
     }
 
     fn of(link: Link<Objects, E>) -> Self {
-        Self { pump: Arc::new(Pump::new(link.clone())), link, scans: Arc::default(), is_local: false }
+        Self {
+            pump: Arc::new(Pump::new(link.clone())),
+            link,
+            scans: Arc::default(),
+            is_local: false,
+        }
     }
 
     /// The same store with another time limit for each request. Default 10 s.
@@ -104,8 +113,9 @@ impl<E: Env> Store<E> {
         Self { link: self.link.within(limit), ..self.clone() }
     }
 
-    /// The same store with reads that need no quorum, and may be old. Within a member they read its own copy, and elsewhere that
-    /// of any member. They never go back in time. Changes work as before.
+    /// The same store with reads that need no quorum, and may be old. Within a member they read its
+    /// own copy, and elsewhere that of any member. They never go back in time. Changes work as
+    /// before.
     #[must_use]
     pub fn local(&self) -> Self {
         Self { is_local: true, ..self.clone() }
@@ -144,17 +154,24 @@ impl<E: Env> Store<E> {
         }
     }
 
-    /// Sends a transaction in version 1, which all members read, and in version 2 only if that can help.
+    /// Sends a transaction in version 1, which all members read, and in version 2 only if that can
+    /// help.
     async fn write(&self, txn: Txn) -> Result<Answer, Error> {
         let copy = (txn.deletes_and_puts() && !mutant!(QuotaIgnoresDeletions)).then(|| txn.clone());
         match (self.link.apply_if_room(Command::Txn(txn)).await?.ok_or(Error::Full)?, copy) {
-            (Err(full @ Error::Quota { .. }), Some(txn)) => self.apply_if_upgraded(Command::Exchange(txn)).await?.ok_or(full),
+            (Err(full @ Error::Quota { .. }), Some(txn)) => {
+                self.apply_if_upgraded(Command::Exchange(txn)).await?.ok_or(full)
+            }
             (answer, _) => answer,
         }
     }
 
     async fn change(&self, command: Command) -> Result<Revision, Error> {
-        if let Answer::Done(revision) = self.link.apply(command).await?? { Ok(revision) } else { Err(other_answer()) }
+        if let Answer::Done(revision) = self.link.apply(command).await?? {
+            Ok(revision)
+        } else {
+            Err(other_answer())
+        }
     }
 }
 
@@ -163,12 +180,20 @@ impl<E: Env> Store<E> {
     /// Carries out a transaction. One that only reads does not pass through the log.
     pub async fn txn(&self, txn: Txn) -> Result<Committed, Error> {
         txn.check()?;
-        let answer = if txn.is_read() { self.read(Command::Txn(txn)).await? } else { self.write(txn).await? };
+        let answer = if txn.is_read() {
+            self.read(Command::Txn(txn)).await?
+        } else {
+            self.write(txn).await?
+        };
         if let Answer::Txn(committed) = answer { Ok(committed) } else { Err(other_answer()) }
     }
 
     /// Sets the value of a key, and returns the new revision.
-    pub async fn put(&self, key: impl AsRef<[u8]>, value: impl AsRef<[u8]>) -> Result<Revision, Error> {
+    pub async fn put(
+        &self,
+        key: impl AsRef<[u8]>,
+        value: impl AsRef<[u8]>,
+    ) -> Result<Revision, Error> {
         Ok(self.txn(Txn::new().then(Op::put(key, value))).await?.revision)
     }
 
@@ -184,7 +209,11 @@ impl<E: Env> Store<E> {
 
     /// Deletes keys in one revision, and returns their number.
     pub async fn delete(&self, keys: impl Into<Keys>) -> Result<u64, Error> {
-        if let Outcome::Deleted { count, .. } = self.one(Op::delete(keys)).await? { Ok(count) } else { Err(other_answer()) }
+        if let Outcome::Deleted { count, .. } = self.one(Op::delete(keys)).await? {
+            Ok(count)
+        } else {
+            Err(other_answer())
+        }
     }
 
     /// The item of a key.
@@ -196,19 +225,29 @@ impl<E: Env> Store<E> {
     pub async fn range(&self, range: impl Into<Range>) -> Result<Found, Error> {
         let (mut range, mut items) = (range.into(), Vec::new());
         loop {
-            let Outcome::Found(found) = self.one(Op::Range(range.clone())).await? else { return Err(other_answer()) };
+            let Outcome::Found(found) = self.one(Op::Range(range.clone())).await? else {
+                return Err(other_answer());
+            };
             range.limit = range.limit.map(|limit| limit.saturating_sub(found.items.len() as u64));
             items.extend(found.items);
             let Some(last) = items.last().filter(|_| found.more && range.limit != Some(0)) else {
                 return Ok(Found { items, ..found });
             };
-            range = Range { keys: range.keys.beyond(&last.key, range.is_reversed), revision: Some(found.revision), ..range };
+            range = Range {
+                keys: range.keys.beyond(&last.key, range.is_reversed),
+                revision: Some(found.revision),
+                ..range
+            };
         }
     }
 
     /// The number of keys in a range.
     pub async fn count(&self, range: impl Into<Range>) -> Result<u64, Error> {
-        if let Outcome::Count(count) = self.one(Op::Count(range.into())).await? { Ok(count) } else { Err(other_answer()) }
+        if let Outcome::Count(count) = self.one(Op::Count(range.into())).await? {
+            Ok(count)
+        } else {
+            Err(other_answer())
+        }
     }
 
     async fn one(&self, op: Op) -> Result<Outcome, Error> {
@@ -236,7 +275,9 @@ impl<E: Env> Store<E> {
             }
             match self.watch(&key, found.revision.next()).next().await {
                 // A local copy may lack the event.
-                Ok(_) | Err(Error::Compacted { .. }) => found = self.linearizable().range(Range::new(&key)).await?,
+                Ok(_) | Err(Error::Compacted { .. }) => {
+                    found = self.linearizable().range(Range::new(&key)).await?
+                }
                 Err(other) => return Err(other),
             }
         }
@@ -249,7 +290,11 @@ impl<E: Env> Store<E> {
 
     /// The revisions, the size and the limits of the store.
     pub async fn usage(&self) -> Result<Usage, Error> {
-        if let Answer::Usage(usage) = self.read(Command::Usage).await? { Ok(usage) } else { Err(other_answer()) }
+        if let Answer::Usage(usage) = self.read(Command::Usage).await? {
+            Ok(usage)
+        } else {
+            Err(other_answer())
+        }
     }
 
     /// Changes the quota for all members, and keeps the other limits.
@@ -259,17 +304,25 @@ impl<E: Env> Store<E> {
 
     /// Changes the limits of the history for all members, and keeps the quota.
     pub async fn set_history(&self, revisions: u64, bytes: u64) -> Result<(), Error> {
-        self.set(Command::SetHistory { revisions, bytes }, |settings| settings.with_history(revisions, bytes)).await
+        self.set(Command::SetHistory { revisions, bytes }, |settings| {
+            settings.with_history(revisions, bytes)
+        })
+        .await
     }
 
-    async fn set(&self, command: Command, change: impl FnOnce(Settings) -> Settings) -> Result<(), Error> {
+    async fn set(
+        &self,
+        command: Command,
+        change: impl FnOnce(Settings) -> Settings,
+    ) -> Result<(), Error> {
         match self.apply_if_upgraded(command).await? {
             Some(_) => Ok(()),
             None => self.configure(change(self.linearizable().usage().await?.settings)).await,
         }
     }
 
-    /// Replaces all limits for all members. [`Self::set_quota`] and [`Self::set_history`] change single ones.
+    /// Replaces all limits for all members. [`Self::set_quota`] and [`Self::set_history`] change
+    /// single ones.
     pub async fn configure(&self, settings: Settings) -> Result<(), Error> {
         self.change(Command::Configure(settings)).await.map(drop)
     }
@@ -290,17 +343,21 @@ impl<E: Env> Store<E> {
 
     async fn lease_by(&self, command: Command) -> Result<Lease, Error> {
         let sent = self.cluster().env().now();
-        if let Answer::Granted(id, ttl) = self.link.apply_if_room(command).await?.ok_or(Error::Full)?? {
-            let sent = if mutant!(HolderCountsFromTheAnswer) { self.cluster().env().now() } else { sent };
+        if let Answer::Granted(id, ttl) =
+            self.link.apply_if_room(command).await?.ok_or(Error::Full)??
+        {
+            let sent =
+                if mutant!(HolderCountsFromTheAnswer) { self.cluster().env().now() } else { sent };
             Ok(Lease { id, ttl, sent })
         } else {
             Err(other_answer())
         }
     }
 
-    /// Renews a lease of this client after each third of its time to live, as long as the future is polled. It returns before the
-    /// lease can expire, with [`Error::LeaseLost`]. It also returns when a renewal finds that the lease was revoked, or that
-    /// another cluster has replaced this one.
+    /// Renews a lease of this client after each third of its time to live, as long as the future is
+    /// polled. It returns before the lease can expire, with [`Error::LeaseLost`]. It also returns
+    /// when a renewal finds that the lease was revoked, or that another cluster has replaced this
+    /// one.
     pub async fn keep_alive(&self, mut lease: Lease) -> Error {
         let env = self.cluster().env();
         loop {
@@ -308,8 +365,12 @@ impl<E: Env> Store<E> {
                 env.sleep_until(lease.sent.plus_ns(nanos(lease.ttl) / 3)).await;
                 loop {
                     match self.renew(lease.id).await {
-                        Err(Error::Cluster(Failure::NoMember(_))) => return Err(Error::LeaseLost(lease.id)),
-                        Err(Error::Cluster(_)) => env.sleep_until(env.now().plus_ns(PAUSE_NS)).await,
+                        Err(Error::Cluster(Failure::NoMember(_))) => {
+                            return Err(Error::LeaseLost(lease.id));
+                        }
+                        Err(Error::Cluster(_)) => {
+                            env.sleep_until(env.now().plus_ns(PAUSE_NS)).await
+                        }
                         answered => return answered,
                     }
                 }
@@ -317,7 +378,8 @@ impl<E: Env> Store<E> {
             let lasts = if mutant!(HolderIsToldLate) { 2 * lease.ttl } else { lease.ttl };
             lease = tokio::select! {
                 biased;
-                () = env.sleep_until(lease.sent.plus_ns(nanos(lasts))) => return Error::LeaseLost(lease.id),
+                () = env.sleep_until(lease.sent.plus_ns(nanos(lasts))) =>
+                    return Error::LeaseLost(lease.id),
                 renewed = renewal => match renewed {
                     Ok(_) if mutant!(HolderForgetsItsRenewal) => lease,
                     Ok(renewed) => renewed,
@@ -334,6 +396,10 @@ impl<E: Env> Store<E> {
 
     /// The time to live and the keys of a lease.
     pub async fn lease(&self, lease: LeaseId) -> Result<LeaseInfo, Error> {
-        if let Answer::Lease(info) = self.read(Command::Lease(lease)).await? { Ok(info) } else { Err(other_answer()) }
+        if let Answer::Lease(info) = self.read(Command::Lease(lease)).await? {
+            Ok(info)
+        } else {
+            Err(other_answer())
+        }
     }
 }

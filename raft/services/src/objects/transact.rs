@@ -17,15 +17,22 @@ use crate::mutants::mutant;
 
 impl Objects {
     pub(super) fn transact(&mut self, txn: Txn, version: u32) -> Result<Committed, Error> {
-        let ((succeeded, mut room), past_bytes) = (self.admit(&txn, version)?, self.history.past_bytes);
+        let ((succeeded, mut room), past_bytes) =
+            (self.admit(&txn, version)?, self.history.past_bytes);
         let ops = if succeeded { txn.then } else { txn.otherwise };
-        let wanted = |replaced: Option<Arc<Version>>| replaced.filter(|_| txn.with_previous).map(|version| version.0.clone());
+        let wanted = |replaced: Option<Arc<Version>>| {
+            replaced.filter(|_| txn.with_previous).map(|version| version.0.clone())
+        };
         let carry_out = |op| match op {
             Op::Put { key, value, lease } => Outcome::Put(wanted(self.put(key, value, lease))),
             Op::Delete(keys) => {
-                let keys = Vec::from_iter(self.history.range(&keys, None).map(|item| item.key.clone()));
+                let keys =
+                    Vec::from_iter(self.history.range(&keys, None).map(|item| item.key.clone()));
                 let count = keys.len() as u64;
-                Outcome::Deleted { count, previous: keys.into_iter().filter_map(|key| wanted(self.delete(key))).collect() }
+                Outcome::Deleted {
+                    count,
+                    previous: keys.into_iter().filter_map(|key| wanted(self.delete(key))).collect(),
+                }
             }
             read => self.read(&read, &mut room),
         };
@@ -36,7 +43,10 @@ impl Objects {
     /// The same for a transaction that only reads.
     pub(super) fn look(&self, txn: &Txn) -> Result<Committed, Error> {
         let (succeeded, mut room) = self.admit(txn, Self::VERSION)?;
-        let outcomes = if succeeded { &txn.then } else { &txn.otherwise }.iter().map(|op| self.read(op, &mut room)).collect();
+        let outcomes = if succeeded { &txn.then } else { &txn.otherwise }
+            .iter()
+            .map(|op| self.read(op, &mut room))
+            .collect();
         Ok(Committed { revision: self.history.revision, succeeded, outcomes })
     }
 
@@ -52,19 +62,28 @@ impl Objects {
                     lease.map(|lease| self.leases.get(lease)).transpose()?;
                     added += bytes_of(key.len() + value.len());
                 }
-                Op::Delete(keys) if txn.with_previous => deleted += self.history.range(keys, None).map(Item::bytes).sum::<u64>(),
+                Op::Delete(keys) if txn.with_previous => {
+                    deleted += self.history.range(keys, None).map(Item::bytes).sum::<u64>()
+                }
                 Op::Delete(_) => {}
                 Op::Range(Range { revision, .. }) | Op::Count(Range { revision, .. }) => {
-                    revisions = revisions.and_then(|()| revision.map_or(Ok(()), |revision| self.history.keeps(revision)));
+                    revisions = revisions.and_then(|()| {
+                        revision.map_or(Ok(()), |revision| self.history.keeps(revision))
+                    });
                 }
             }
         }
         // A missing lease is told first, as in etcd.
         revisions?;
         // The lookups are needless if all puts fit as new keys.
-        let old_bytes = |op: &Op| if let Op::Put { key, .. } = op { self.history.get(key).map(Item::bytes) } else { None };
-        let replaced =
-            if txn.with_previous || self.has_room(added).is_err() { ops.iter().filter_map(old_bytes).sum() } else { 0 };
+        let old_bytes = |op: &Op| {
+            if let Op::Put { key, .. } = op { self.history.get(key).map(Item::bytes) } else { None }
+        };
+        let replaced = if txn.with_previous || self.has_room(added).is_err() {
+            ops.iter().filter_map(old_bytes).sum()
+        } else {
+            0
+        };
         let growth = added.saturating_sub(replaced);
         self.has_room(if version > 1 { self.less_deletions(growth, ops) } else { growth })?;
         let previous = if txn.with_previous { replaced + deleted } else { 0 };
@@ -74,9 +93,13 @@ impl Objects {
 
     /// Subtracts each deleted item once.
     fn less_deletions(&self, mut bytes: u64, ops: &[Op]) -> u64 {
-        let (ranges, mut seen) =
-            (ops.iter().filter_map(|op| if let Op::Delete(keys) = op { Some(keys) } else { None }), BTreeSet::new());
-        let mut items = ranges.flat_map(|keys| self.history.range(keys, None)).filter(|item| seen.insert(&item.key));
+        let (ranges, mut seen) = (
+            ops.iter().filter_map(|op| if let Op::Delete(keys) = op { Some(keys) } else { None }),
+            BTreeSet::new(),
+        );
+        let mut items = ranges
+            .flat_map(|keys| self.history.range(keys, None))
+            .filter(|item| seen.insert(&item.key));
         while let Some(item) = items.next().filter(|_| bytes > 0) {
             bytes = bytes.saturating_sub(item.bytes());
         }
@@ -85,7 +108,8 @@ impl Objects {
 
     /// Checks that the store may grow by so many bytes.
     pub(super) fn has_room(&self, bytes: u64) -> Result<(), Error> {
-        let (needed, quota) = (self.history.present_bytes + self.leases.bytes() + bytes, self.settings.quota_bytes);
+        let (needed, quota) =
+            (self.history.present_bytes + self.leases.bytes() + bytes, self.settings.quota_bytes);
         if bytes > 0 && needed > quota { Err(Error::Quota { needed, quota }) } else { Ok(()) }
     }
 
@@ -114,18 +138,26 @@ impl Objects {
     }
 
     fn read(&self, op: &Op, room: &mut u64) -> Outcome {
-        let (Op::Range(range) | Op::Count(range)) = op else { unreachable!("the callers carry out all other operations") };
+        let (Op::Range(range) | Op::Count(range)) = op else {
+            unreachable!("the callers carry out all other operations")
+        };
         let Range { keys, revision, limit, is_reversed, keys_only } = range;
         let (mut left, mut items) = (self.history.range(keys, *revision), Vec::new());
         if matches!(op, Op::Count(_)) {
             return Outcome::Count(left.count() as u64);
         }
         let more = loop {
-            let Some(item) = (if *is_reversed { left.next_back() } else { left.next() }) else { break false };
+            let Some(item) = (if *is_reversed { left.next_back() } else { left.next() }) else {
+                break false;
+            };
             if *room == 0 || *limit == Some(items.len() as u64) {
                 break true;
             }
-            let item = if *keys_only { Item { value: Bytes::new(), ..item.clone() } } else { item.clone() };
+            let item = if *keys_only {
+                Item { value: Bytes::new(), ..item.clone() }
+            } else {
+                item.clone()
+            };
             *room = room.saturating_sub(item.bytes());
             items.push(item);
         };
@@ -136,7 +168,14 @@ impl Objects {
         let modified = self.history.revision.next();
         self.write(match self.history.get(&key) {
             // All versions of a key share its bytes.
-            Some(before) => Item { value, modified, version: before.version + 1, lease, key: before.key.clone(), ..*before },
+            Some(before) => Item {
+                value,
+                modified,
+                version: before.version + 1,
+                lease,
+                key: before.key.clone(),
+                ..*before
+            },
             None => Item { key, value, created: modified, modified, version: 1, lease },
         })
     }
@@ -154,13 +193,20 @@ impl Objects {
     pub(super) fn add(&mut self, version: Arc<Version>) -> Option<Arc<Version>> {
         let replaced = self.history.push(Arc::clone(&version));
         self.coverage.note(&version.0);
-        self.leases.move_key(&version.0.key, replaced.as_ref().and_then(|replaced| replaced.0.lease), version.0.lease);
+        self.leases.move_key(
+            &version.0.key,
+            replaced.as_ref().and_then(|replaced| replaced.0.lease),
+            version.0.lease,
+        );
         replaced
     }
 
     /// The revision that includes the changes in flight.
     fn newest(&self) -> Revision {
-        self.history.chunks.last().map_or(self.history.revision, |(revision, _)| revision.max(self.history.revision))
+        self.history
+            .chunks
+            .last()
+            .map_or(self.history.revision, |(revision, _)| revision.max(self.history.revision))
     }
 
     /// Commits the changes that began at so many past bytes, and notes whether they were large.

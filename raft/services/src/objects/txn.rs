@@ -93,14 +93,19 @@ impl Txn {
                     at_most(Part::Value, value.len() as u64, VALUE_BYTES_MAX)?;
                     key.len() + value.len()
                 }
-                Op::Delete(keys) | Op::Range(Range { keys, .. }) | Op::Count(Range { keys, .. }) => {
+                Op::Delete(keys)
+                | Op::Range(Range { keys, .. })
+                | Op::Count(Range { keys, .. }) => {
                     check_keys(keys)?;
                     keys.length()
                 }
             });
         }
         at_most(Part::Transaction, bytes, TXN_BYTES_MAX)?;
-        [&self.then, &self.otherwise].into_iter().filter(|ops| ops.len() > 1).try_for_each(|ops| check_duplicates(ops))
+        [&self.then, &self.otherwise]
+            .into_iter()
+            .filter(|ops| ops.len() > 1)
+            .try_for_each(|ops| check_duplicates(ops))
     }
 }
 
@@ -121,16 +126,24 @@ fn check_duplicates(ops: &[Op]) -> Result<(), Error> {
         Op::Put { key, .. } if !puts.insert(&key[..]) => Some(&key[..]),
         _ => None,
     });
-    let deleted = |op: &Op| if let Op::Delete(keys) = op { puts.range::<[u8], _>(keys.bounds()).next().copied() } else { None };
-    put_twice.or_else(|| ops.iter().find_map(deleted)).map_or(Ok(()), |key| Err(Error::DuplicateKey { key: copy(key) }))
+    let deleted = |op: &Op| {
+        if let Op::Delete(keys) = op {
+            puts.range::<[u8], _>(keys.bounds()).next().copied()
+        } else {
+            None
+        }
+    };
+    put_twice
+        .or_else(|| ops.iter().find_map(deleted))
+        .map_or(Ok(()), |key| Err(Error::DuplicateKey { key: copy(key) }))
 }
 
 pub(super) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
 
-/// A comparison that must hold for each of some keys. If none of them exists, their numbers count as 0, and any comparison of a
-/// value fails.
+/// A comparison that must hold for each of some keys. If none of them exists, their numbers count
+/// as 0, and any comparison of a value fails.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Condition {
@@ -258,7 +271,13 @@ pub struct Range {
 impl Range {
     /// The present items of some keys.
     pub fn new(keys: impl Into<Keys>) -> Self {
-        Self { keys: keys.into(), revision: None, limit: None, is_reversed: false, keys_only: false }
+        Self {
+            keys: keys.into(),
+            revision: None,
+            limit: None,
+            is_reversed: false,
+            keys_only: false,
+        }
     }
 
     /// Reads them as they were at a revision.

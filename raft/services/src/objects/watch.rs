@@ -20,7 +20,8 @@ use super::pump::{Delivered, Pump};
 use super::txn::check_keys;
 use crate::mutants::mutant;
 
-/// The changes of some keys, in the order of their revisions. It misses and repeats none, and waits while no member can be reached.
+/// The changes of some keys, in the order of their revisions. It misses and repeats none, and waits
+/// while no member can be reached.
 ///
 /// As a [`Stream`], it ends after its first error.
 pub struct Watch<E: Env = Standard> {
@@ -42,14 +43,24 @@ impl<E: Env> Watch<E> {
         // The first revision has no events.
         let want = Want { keys, from: (from.max(Revision(1)), 0), with_previous };
         let coming = check_keys(&want.keys).map(|()| pump.ask(want.clone(), LogIndex(0)));
-        Self { pump, want, coming, changes: Arc::default(), read: 0, begun: Vec::new(), has_ended: false }
+        Self {
+            pump,
+            want,
+            coming,
+            changes: Arc::default(),
+            read: 0,
+            begun: Vec::new(),
+            has_ended: false,
+        }
     }
 
-    /// Waits for the next change. It has no time limit, and its future may be dropped without losing a change.
+    /// Waits for the next change. It has no time limit, and its future may be dropped without
+    /// losing a change.
     ///
     /// # Errors
-    /// [`Error::Compacted`] if the next revision is no longer kept, [`Failure::NoMember`] if another cluster has replaced this
-    /// one, or the reason why the member of [`Store::at`](super::Store::at) has ended. Each later call returns the same error.
+    /// [`Error::Compacted`] if the next revision is no longer kept, [`Failure::NoMember`] if
+    /// another cluster has replaced this one, or the reason why the member of
+    /// [`Store::at`](super::Store::at) has ended. Each later call returns the same error.
     pub async fn next(&mut self) -> Result<Change, Error> {
         poll_fn(|context| self.poll_change(context)).await
     }
@@ -64,7 +75,10 @@ impl<E: Env> Watch<E> {
                     continue;
                 }
                 if revision < self.want.from.0 {
-                    return Poll::Ready(Ok(Change { revision, events: std::mem::take(&mut self.begun).into() }));
+                    return Poll::Ready(Ok(Change {
+                        revision,
+                        events: std::mem::take(&mut self.begun).into(),
+                    }));
                 }
             } else if let Some(change) = next {
                 self.read += 1;
@@ -75,7 +89,8 @@ impl<E: Env> Watch<E> {
             }
             let coming = self.coming.as_mut().map_err(|error| error.clone())?;
             // The pump is dropped only with its runtime.
-            let delivered = ready!(Pin::new(coming).poll(context)).unwrap_or(Err(Failure::Stopped.into()));
+            let delivered =
+                ready!(Pin::new(coming).poll(context)).unwrap_or(Err(Failure::Stopped.into()));
             self.coming = delivered.map(|page| {
                 (self.changes, self.read, self.want.from) = (page.changes, 0, page.next);
                 if mutant!(WatchSkipsARevision) {

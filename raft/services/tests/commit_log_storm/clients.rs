@@ -30,7 +30,9 @@ pub fn has_one_offset(all: &[Seen]) -> bool {
 /// Lets a client end with an error that faults or other clients can cause.
 pub fn excused(result: Result<(), Error>) -> Result<(), Failure> {
     match result {
-        Err(Error::Cluster(failure @ (Failure::Answer(_) | Failure::Invalid(_)))) => panic!("a call fails: {failure}"),
+        Err(Error::Cluster(failure @ (Failure::Answer(_) | Failure::Invalid(_)))) => {
+            panic!("a call fails: {failure}")
+        }
         Err(Error::Cluster(failure)) => Err(failure),
         Err(Error::OutOfRange { offset, range }) if offset < range.start => Ok(()),
         Ok(()) | Err(Error::Full | Error::Unreadable(_)) => Ok(()),
@@ -41,9 +43,14 @@ pub fn excused(result: Result<(), Error>) -> Result<(), Failure> {
 /// Appends a batch, and returns its last offset.
 async fn append(log: &Client, cx: &Context) -> Result<u64, Error> {
     let draw = &mut cx.draw();
-    let record = |_| Bytes::from(format!("client {}{}", draw.unique(), ".".repeat(draw.pick(&[0, 0, 40, 300]))));
+    let record = |_| {
+        Bytes::from(format!("client {}{}", draw.unique(), ".".repeat(draw.pick(&[0, 0, 40, 300]))))
+    };
     let records = Vec::from_iter((0..cx.draw().between(1, 3)).map(record));
-    let appended = log.within(Duration::from_millis(cx.draw().pick(&[15, 900, 9_000, 9_000]))).append_batch(&records).await;
+    let appended = log
+        .within(Duration::from_millis(cx.draw().pick(&[15, 900, 9_000, 9_000])))
+        .append_batch(&records)
+        .await;
     if !appended.as_ref().is_err_and(Error::is_unknown) {
         let mut offsets = appended.clone().unwrap_or_default();
         records.into_iter().for_each(|record| cx.tell(Seen(offsets.next(), record)));
@@ -61,7 +68,10 @@ pub async fn produce(log: Client, cx: Context) -> Result<(), Error> {
         record => cx.tell(Seen(Some(from), record?)),
     }
     let batch = log.read_batch(from, 3).await?;
-    assert!((1..=3).contains(&batch.len()) && batch[0].offset == from, "found {batch:?}, expected the records from {from} on");
+    assert!(
+        (1..=3).contains(&batch.len()) && batch[0].offset == from,
+        "found {batch:?}, expected the records from {from} on"
+    );
     batch.into_iter().for_each(|record| cx.tell(Seen(Some(record.offset), record.payload)));
     Ok(())
 }
@@ -70,7 +80,8 @@ pub async fn produce(log: Client, cx: Context) -> Result<(), Error> {
 pub async fn consume(log: Client, cx: Context) -> Result<(), Error> {
     let offsets = log.usage().await?.offsets;
     let mut next = offsets.end.saturating_sub(cx.draw().between(0, 9)).max(offsets.start);
-    let (mut consumer, mut last, mut patience) = (log.follow(next), None, Duration::from_millis(cx.draw().between(1, 60)));
+    let (mut consumer, mut last, mut patience) =
+        (log.follow(next), None, Duration::from_millis(cx.draw().between(1, 60)));
     let mut appending = std::pin::pin!(async {
         cx.sleep(Duration::from_millis(cx.draw().between(0, 200))).await;
         append(&log, &cx).await
@@ -82,9 +93,16 @@ pub async fn consume(log: Client, cx: Context) -> Result<(), Error> {
             appended = &mut appending, if last.is_none() => last = Some(appended?),
             () = cx.sleep(patience) => patience *= 2,
             record = consumer.next() => {
-                assert!(!matches!(record, Err(Error::Cluster(Failure::OutOfTime(_)))), "a consumer has given up");
+                assert!(
+                    !matches!(record, Err(Error::Cluster(Failure::OutOfTime(_)))),
+                    "a consumer has given up"
+                );
                 let record = record?;
-                assert_eq!((record.offset, consumer.offset()), (next, next + 1), "a consumer skips or repeats");
+                assert_eq!(
+                    (record.offset, consumer.offset()),
+                    (next, next + 1),
+                    "a consumer skips or repeats"
+                );
                 cx.tell(Seen(Some(next), record.payload));
                 next += 1;
             }
@@ -93,7 +111,8 @@ pub async fn consume(log: Client, cx: Context) -> Result<(), Error> {
     Ok(())
 }
 
-/// Follows the end for a while. If other calls find the cluster gone meanwhile, the consumer must do so too.
+/// Follows the end for a while. If other calls find the cluster gone meanwhile, the consumer must
+/// do so too.
 pub async fn linger(log: Client, cx: Context) -> Result<(), Error> {
     let mut consumer = log.follow(log.usage().await?.offsets.end);
     let look = async {
@@ -125,7 +144,11 @@ pub async fn resume(log: Client, cx: Context) -> Result<(), Error> {
             Err(Error::Restored { .. }) => assert!(!is_own, "no restore has happened"),
             next => {
                 assert_eq!(next?.offset, position.offset);
-                assert_eq!(log.read(position.offset - 1).await?, record, "a reader goes on in another history");
+                assert_eq!(
+                    log.read(position.offset - 1).await?,
+                    record,
+                    "a reader goes on in another history"
+                );
                 assert!(is_own, "a position of another cluster is accepted");
             }
         }
@@ -178,16 +201,27 @@ pub async fn recover(raft: Raft<CommitLog, Sim>, cx: Context) -> Result<(), Fail
     let mut owed = None;
     loop {
         cx.sleep(10 * PAUSE).await;
-        let problem = raft.status().problems.into_iter().find(|it| matches!(it.kind, ProblemKind::Space | ProblemKind::Damage));
-        let trouble = raft.read_with(Consistency::Local, first_error).await?.or(problem.map(|problem| problem.text));
-        drop(std::mem::replace(&mut owed, trouble.map(|trouble| cx.owe(&format!("the end of this trouble: {trouble}")))));
+        let problem = raft
+            .status()
+            .problems
+            .into_iter()
+            .find(|it| matches!(it.kind, ProblemKind::Space | ProblemKind::Damage));
+        let trouble = raft
+            .read_with(Consistency::Local, first_error)
+            .await?
+            .or(problem.map(|problem| problem.text));
+        drop(std::mem::replace(
+            &mut owed,
+            trouble.map(|trouble| cx.owe(&format!("the end of this trouble: {trouble}"))),
+        ));
     }
 }
 
 fn first_error(log: &CommitLog) -> Option<String> {
     let mut left = log.usage().offsets;
     while !left.is_empty() {
-        let query = CommitLog::encode(Command::Read { from: left.start, records_max: usize::MAX }).ok()?;
+        let query =
+            CommitLog::encode(Command::Read { from: left.start, records_max: usize::MAX }).ok()?;
         match CommitLog::decode(log.query(&query)) {
             Ok(Ok(Answer::Records(records, _))) => left.start += records.len() as u64,
             other => return Some(format!("{other:?}")),

@@ -43,31 +43,53 @@ pub async fn replicate(raft: Raft<CommitLog, Sim>, cx: Context) -> Result<(), Fa
     }
 }
 
-async fn append_and_check(raft: &Raft<CommitLog, Sim>, cx: &Context) -> Result<(), ReplicatorError> {
-    let replicator = append(raft, cx, &mut *cx.local::<Mutex<Option<Running>>>().lock().await).await?;
+async fn append_and_check(
+    raft: &Raft<CommitLog, Sim>,
+    cx: &Context,
+) -> Result<(), ReplicatorError> {
+    let replicator =
+        append(raft, cx, &mut *cx.local::<Mutex<Option<Running>>>().lock().await).await?;
     let members = raft.status().members;
     if members.is_empty() {
         return Ok(());
     }
-    let (other, _owed) = (cx.draw().pick(&members), cx.owe("the records of a replicator's sources"));
-    if let Some(address) = other.address.filter(|_| other.id != raft.id() && cx.draw().between(0, 2) == 0) {
+    let (other, _owed) =
+        (cx.draw().pick(&members), cx.owe("the records of a replicator's sources"));
+    if let Some(address) =
+        other.address.filter(|_| other.id != raft.id() && cx.draw().between(0, 2) == 0)
+    {
         if cx.draw().between(0, 3) == 0 {
             replicator.leave(&other.id.to_string()).await?;
         }
         replicator.join(&other.id.to_string(), &beside(&address)).await?;
     }
-    while replicator.sources().await?.iter().any(|source| source.lag != Some(0) && source.trouble.is_none()) {
+    while replicator
+        .sources()
+        .await?
+        .iter()
+        .any(|source| source.lag != Some(0) && source.trouble.is_none())
+    {
         cx.sleep(Duration::from_millis(50)).await;
     }
     let sources = replicator.sources().await?;
     let (records, mut counts) = (replicator.next_batch(0).await?, BTreeMap::new());
     for record in &records {
-        let (start, number) = str::from_utf8(&record.payload).ok().and_then(|text| text.split_once(' ')).expect("a record");
+        let (start, number) = str::from_utf8(&record.payload)
+            .ok()
+            .and_then(|text| text.split_once(' '))
+            .expect("a record");
         let count = counts.entry(start).or_insert(0);
-        assert_eq!(number.parse(), Ok(*count), "a replicator skips or repeats a record of the start {start}");
+        assert_eq!(
+            number.parse(),
+            Ok(*count),
+            "a replicator skips or repeats a record of the start {start}"
+        );
         *count += 1;
     }
-    assert!(sources.iter().all(|it| it.missed == 0 && it.offset <= records.len() as u64), "records are missing: {sources:?}");
+    assert!(
+        sources.iter().all(|it| it.missed == 0 && it.offset <= records.len() as u64),
+        "records are missing: {sources:?}"
+    );
     Ok(())
 }
 
@@ -79,8 +101,13 @@ async fn append(
     let Running { replicator, start, count } = match own {
         Some(running) => running,
         None => {
-            let builder = Replicator::builder("", raft.id().to_string()).disk(Beside(cx.volume())).listen(beside(raft.address()));
-            let replicator = builder.options(LogOptions::new().segment_bytes(16 << 10)).start_in(raft.env().clone()).await?;
+            let builder = Replicator::builder("", raft.id().to_string())
+                .disk(Beside(cx.volume()))
+                .listen(beside(raft.address()));
+            let replicator = builder
+                .options(LogOptions::new().segment_bytes(16 << 10))
+                .start_in(raft.env().clone())
+                .await?;
             own.insert(Running { replicator, start: cx.draw().unique(), count: 0 })
         }
     };

@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use squall_raft::Failure;
-use squall_services::objects::{Command, Commit, Condition, Error, Lease, Object, Objects, Op, Relation, Revision, Target, Txn};
+use squall_services::objects::{
+    Command, Commit, Condition, Error, Lease, Object, Objects, Op, Relation, Revision, Target, Txn,
+};
 use squall_sim::Context;
 
 use super::{Ended, Store, millis, one_in, upgraded};
@@ -41,14 +43,24 @@ pub async fn lock(store: Store, cx: Context) -> Ended {
     if one_in(&cx, 5) {
         return hold_in_vain(&store, &cx, lease, began).await;
     }
-    let (token, quick, leader) = (Cell::new(None), Cell::new(Duration::ZERO), store.cluster().leader());
+    let (token, quick, leader) =
+        (Cell::new(None), Cell::new(Duration::ZERO), store.cluster().leader());
     let work = async {
         while cx.now() < began + lease.ttl() * 3 / 2 {
-            let take = Txn::new().when(Condition::absent(LOCK)).then(Op::put_with_lease(LOCK, "", lease.id()));
+            let take = Txn::new().when(Condition::absent(LOCK)).then(Op::put_with_lease(
+                LOCK,
+                "",
+                lease.id(),
+            ));
             let taken = store.txn(take).await?;
-            assert!(!taken.succeeded || token.replace(Some(taken.revision)).is_none(), "a holder's lock is free");
+            assert!(
+                !taken.succeeded || token.replace(Some(taken.revision)).is_none(),
+                "a holder's lock is free"
+            );
             // This is the time up to which all writes were quick.
-            quick.update(|until| Some(cx.now() - began).filter(|now| *now < until + QUICK * 3 / 2).unwrap_or(until));
+            quick.update(|until| {
+                Some(cx.now() - began).filter(|now| *now < until + QUICK * 3 / 2).unwrap_or(until)
+            });
             cx.sleep(QUICK).await;
         }
         Ended::Ok(())
@@ -62,9 +74,15 @@ pub async fn lock(store: Store, cx: Context) -> Ended {
     tokio::select! {
         biased;
         lost = store.keep_alive(lease) => {
-            assert_eq!(lost, Error::LeaseLost(lease.id()), "a lease ends before its holder is told");
-            let is_calm = cx.now() - began < quick.get() + QUICK * 3 / 2 && leader == store.cluster().leader();
-            assert!(!is_calm || store.usage().await.is_err(), "a lease is lost although the cluster answers all the time");
+            assert_eq!(
+                lost, Error::LeaseLost(lease.id()), "a lease ends before its holder is told"
+            );
+            let is_calm = cx.now() - began < quick.get() + QUICK * 3 / 2
+                && leader == store.cluster().leader();
+            assert!(
+                !is_calm || store.usage().await.is_err(),
+                "a lease is lost although the cluster answers all the time"
+            );
         }
         () = act => {}
         worked = work => worked?,
@@ -79,7 +97,10 @@ pub async fn lock(store: Store, cx: Context) -> Ended {
         .await
         .map(drop)
         .or_else(|error| if error == Error::NoLease(lease.id()) { Ok(()) } else { Err(error) })?;
-    assert!(!write_fenced(&store, &cx, token).await?, "a commit takes effect after its lock was released");
+    assert!(
+        !write_fenced(&store, &cx, token).await?,
+        "a commit takes effect after its lock was released"
+    );
     Ok(())
 }
 
@@ -88,8 +109,10 @@ async fn hold_in_vain(store: &Store, cx: &Context, lease: Lease, sent: Duration)
     let (hasty, end) = (store.within(Duration::ZERO), sent + lease.ttl());
     tokio::select! {
         biased;
-        lost = hasty.keep_alive(lease) => assert!(cx.now() >= end, "a holder gives up early: {lost}"),
-        () = cx.sleep(end.saturating_sub(cx.now()) + Duration::from_millis(1)) => panic!("a holder is told late"),
+        lost = hasty.keep_alive(lease) =>
+            assert!(cx.now() >= end, "a holder gives up early: {lost}"),
+        () = cx.sleep(end.saturating_sub(cx.now()) + Duration::from_millis(1)) =>
+            panic!("a holder is told late"),
     }
     Ok(())
 }
@@ -106,7 +129,10 @@ async fn write_fenced(store: &Store, cx: &Context, token: Revision) -> Result<bo
         Err(Error::Unmet) => return Ok(false),
         written => written?,
     };
-    assert!(last.is_none_or(|last| last.object.0 <= token), "a former holder writes behind its successor");
+    assert!(
+        last.is_none_or(|last| last.object.0 <= token),
+        "a former holder writes behind its successor"
+    );
     Ok(true)
 }
 
@@ -126,7 +152,9 @@ pub async fn abandon(store: Store, cx: Context) -> Ended {
         wait_for_end(&store, &cx, &key, (sent, ttl), must_end).await
     };
     match lives.await {
-        Ok(()) | Err(Error::NoLease(_)) => assert!(cx.now() - sent >= ttl, "a lease of {ttl:?} ends after {:?}", cx.now() - sent),
+        Ok(()) | Err(Error::NoLease(_)) => {
+            assert!(cx.now() - sent >= ttl, "a lease of {ttl:?} ends after {:?}", cx.now() - sent)
+        }
         Err(error) => return Err(error),
     }
     Ok(())
@@ -138,22 +166,36 @@ pub async fn idle(store: Store, cx: Context) -> Ended {
         store.grant(Duration::from_secs(86_400)).await?;
         return store.put("began", cx.now().as_secs().to_le_bytes()).await.map(drop);
     };
-    let seconds = cx.now().as_secs().saturating_sub(u64::from_le_bytes(began.value[..].try_into().expect("it is a number")));
+    let seconds = cx
+        .now()
+        .as_secs()
+        .saturating_sub(u64::from_le_bytes(began.value[..].try_into().expect("it is a number")));
     let entries = store.cluster().read_local::<Objects>(Command::Usage).await?.index.0;
     let is_idle = store.usage().await?.revision == Revision(2) && seconds > 30;
-    assert!(!is_idle || entries < 25 + seconds, "an idle lease has written {entries} entries in {seconds} s");
+    assert!(
+        !is_idle || entries < 25 + seconds,
+        "an idle lease has written {entries} entries in {seconds} s"
+    );
 
     // A run must end with a write.
     if seconds > 38 { store.put("end", "").await.map(drop) } else { Ok(()) }
 }
 
-/// Only the time between two quick writes counts against the bound, because the cluster had a quorum then.
-async fn wait_for_end(store: &Store, cx: &Context, key: &str, (sent, ttl): (Duration, Duration), must_end: bool) -> Ended {
+/// Only the time between two quick writes counts against the bound, because the cluster had a
+/// quorum then.
+async fn wait_for_end(
+    store: &Store,
+    cx: &Context,
+    key: &str,
+    (sent, ttl): (Duration, Duration),
+    must_end: bool,
+) -> Ended {
     // A sixteenth is the manual's margin, and another one is the drift of the clocks.
     let (mut served, mut allowed) = (Duration::ZERO, ttl + ttl / 8 + DELAY_ONCE);
     let mut leader = store.cluster().leader();
     let probe = Txn::new().when(Condition::exists(key)).then(Op::delete("l/none"));
-    // A leadership transfer loses only a look and a commit. Beside the first ones, the grace of a new leader may come late.
+    // A leadership transfer loses only a look and a commit. Beside the first ones, the grace of a
+    // new leader may come late.
     let mut handovers = [DELAY_EACH; 2].into_iter();
     while must_end || cx.now() - sent < ttl {
         let began = cx.now();
@@ -167,12 +209,21 @@ async fn wait_for_end(store: &Store, cx: &Context, key: &str, (sent, ttl): (Dura
             Ok(probed) if !probed.succeeded => break,
             Ok(_) if cx.now() - began < 3 * QUICK && cx.now() - asked < QUICK => {
                 served += cx.now() - began;
-                allowed += if is_transferred { handovers.next().unwrap_or(QUICK * 3 / 2) } else { Duration::ZERO };
+                allowed += if is_transferred {
+                    handovers.next().unwrap_or(QUICK * 3 / 2)
+                } else {
+                    Duration::ZERO
+                };
             }
-            Ok(_) | Err(Error::Cluster(Failure::OutOfTime(_) | Failure::Unknown(_))) => allowed += DELAY_EACH,
+            Ok(_) | Err(Error::Cluster(Failure::OutOfTime(_) | Failure::Unknown(_))) => {
+                allowed += DELAY_EACH
+            }
             Err(error) => return Err(error),
         }
-        assert!(served <= allowed, "a lease of {ttl:?} lives after {served:?} with a quorum, expected at most {allowed:?}");
+        assert!(
+            served <= allowed,
+            "a lease of {ttl:?} lives after {served:?} with a quorum, expected at most {allowed:?}"
+        );
     }
     Ok(())
 }

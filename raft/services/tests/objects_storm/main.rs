@@ -1,7 +1,8 @@
-//! The object store under the storm: its state machine, its timers, and its public client within members and outside.
+//! The object store under the storm: its state machine, its timers, and its public client within
+//! members and outside.
 //!
-//! `commands` and `model` judge the log. The other modules are clients, which judge what they see. Those of `leases` rely on the
-//! manual's bound for clocks, so a scenario must keep to it.
+//! `commands` and `model` judge the log. The other modules are clients, which judge what they see.
+//! Those of `leases` rely on the manual's bound for clocks, so a scenario must keep to it.
 
 mod commands;
 mod leases;
@@ -49,11 +50,21 @@ struct Storms(Storm<Objects>, Storm<Released>);
 
 impl Storms {
     /// Adds the operation `NAME` within members of both versions, and `RemoteNAME` outside.
-    fn client<F: Future<Output = Ended> + 'static>(self, name: &str, run: fn(Store, Context) -> F) -> Self {
-        let new = self.0.client(name, move |member, cx| end(async move { run(Store::at(&member)?, cx).await }));
+    fn client<F: Future<Output = Ended> + 'static>(
+        self,
+        name: &str,
+        run: fn(Store, Context) -> F,
+    ) -> Self {
+        let new = self
+            .0
+            .client(name, move |member, cx| end(async move { run(Store::at(&member)?, cx).await }));
         Self(
-            new.remote_client(&format!("Remote{name}"), move |client, cx| end(run(Store::over(client), cx))),
-            self.1.client(name, move |member, cx| end(async move { run(Store::over(member.client()?.clone()), cx).await })),
+            new.remote_client(&format!("Remote{name}"), move |client, cx| {
+                end(run(Store::over(client), cx))
+            }),
+            self.1.client(name, move |member, cx| {
+                end(async move { run(Store::over(member.client()?.clone()), cx).await })
+            }),
         )
     }
 }
@@ -63,7 +74,10 @@ async fn end(client: impl Future<Output = Ended>) -> Result<(), Failure> {
     match client.await {
         Ok(()) | Err(Error::Compacted { .. } | Error::Quota { .. }) => Ok(()),
         Err(Error::Cluster(failure))
-            if !matches!(failure, Failure::Invalid(_) | Failure::Answer(_) | Failure::Refused(Refused::Unreadable)) =>
+            if !matches!(
+                failure,
+                Failure::Invalid(_) | Failure::Answer(_) | Failure::Refused(Refused::Unreadable)
+            ) =>
         {
             Err(failure)
         }
@@ -82,8 +96,9 @@ fn one_in(cx: &Context, count: u64) -> bool {
 /// The status of each member, if all of them answer and have finished their upgrade.
 async fn upgraded(store: &Store) -> Option<Vec<Status>> {
     let statuses = store.cluster().within(Duration::from_millis(100)).statuses().await;
-    let is_upgraded =
-        |status: &Status| status.cluster_version == Some(Objects::VERSION) && status.members.len() == statuses.len();
+    let is_upgraded = |status: &Status| {
+        status.cluster_version == Some(Objects::VERSION) && status.members.len() == statuses.len()
+    };
     statuses
         .iter()
         .map(|(.., status)| status.clone().ok().filter(is_upgraded))

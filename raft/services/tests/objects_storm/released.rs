@@ -1,4 +1,5 @@
-//! A member of version 1. It refuses the commands, queries and snapshots of version 2, and has no timers.
+//! A member of version 1. It refuses the commands, queries and snapshots of version 2, and has no
+//! timers.
 
 use serde::{Deserialize, Serialize};
 use squall_raft::{Applying, Epoch, Machine};

@@ -3,7 +3,9 @@
 use bytes::Bytes;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
-use squall_services::objects::{Commit, Condition, Error, Index, Keys, Object, ObjectEvent, Op, Revision, Txn, Versioned};
+use squall_services::objects::{
+    Commit, Condition, Error, Index, Keys, Object, ObjectEvent, Op, Revision, Txn, Versioned,
+};
 use squall_sim::Context;
 
 use super::{Ended, Store, millis, one_in};
@@ -57,15 +59,22 @@ impl<const IS_UNIQUE: bool> Buoy<IS_UNIQUE> {
 pub async fn write(store: Store, cx: Context) -> Ended {
     let bay = (!one_in(&cx, 5)).then(|| cx.draw().pick(&BAYS).to_owned());
     let one = async || match change(&store, &cx, bay.clone()).await {
-        Err(Error::Stale { .. } | Error::Exists { .. } | Error::NotFound { .. } | Error::Taken { .. }) => Ok(()),
+        Err(
+            Error::Stale { .. }
+            | Error::Exists { .. }
+            | Error::NotFound { .. }
+            | Error::Taken { .. },
+        ) => Ok(()),
         other => other,
     };
-    let (first, second) = tokio::join!(biased; one(), async { if one_in(&cx, 2) { one().await } else { Ok(()) } });
+    let (first, second) =
+        tokio::join!(biased; one(), async { if one_in(&cx, 2) { one().await } else { Ok(()) } });
     first.and(second)
 }
 
 async fn change(store: &Store, cx: &Context, bay: Option<String>) -> Ended {
-    let (table, id, depth) = (store.table::<Buoy>(), cx.draw().pick(&IDS).to_owned(), cx.draw().unique());
+    let (table, id, depth) =
+        (store.table::<Buoy>(), cx.draw().pick(&IDS).to_owned(), cx.draw().unique());
     let (before, _) = table.list().await?;
     let old = before.iter().find(|old| old.object.id == id);
     let (plain, mut new) = (
@@ -90,19 +99,31 @@ async fn change(store: &Store, cx: &Context, bay: Option<String>) -> Ended {
     let _owed = cx.owe("the end of a commit, and its event");
     let revision = store.commit(commit).await?;
     if new.is_checked && new.bay.is_some() && old.is_none_or(|old| old.object.bay != new.bay) {
-        let rival = table.list().await?.0.into_iter().find(|other| other.object.bay == new.bay && before.contains(other));
+        let rival = table
+            .list()
+            .await?
+            .0
+            .into_iter()
+            .find(|other| other.object.bay == new.bay && before.contains(other));
         assert!(rival.is_none(), "a unique index accepts {new:?} beside {rival:?}");
     }
     let expected = match old {
         Some(old) => ObjectEvent::Updated { old: old.object.clone(), new },
         None => ObjectEvent::Created(new),
     };
-    assert_eq!(*table.watch(revision).next().await?.events, [expected], "a commit has another effect");
+    assert_eq!(
+        *table.watch(revision).next().await?.events,
+        [expected],
+        "a commit has another effect"
+    );
     Ok(())
 }
 
 fn saving(object: &impl Object, old: Option<&Versioned<Buoy>>) -> Commit {
-    old.map_or_else(|| Commit::new().create(object), |old| Commit::new().update(object, old.version))
+    old.map_or_else(
+        || Commit::new().create(object),
+        |old| Commit::new().update(object, old.version),
+    )
 }
 
 /// The transaction of a client of version 1 whose type has no index.
@@ -111,8 +132,11 @@ async fn write_as_released(store: &Store, object: &Plain) -> Ended {
     ciborium::into_writer(&(Vec::<Bytes>::new(), object), &mut value).expect("it has only texts");
     let old = store.get(&key).await?;
     let (entries, _): (Vec<Bytes>, IgnoredAny) =
-        ciborium::from_reader(old.as_ref().map_or(&value[..], |old| &old.value)).expect("version 1 reads each object");
-    let txn = Txn::new().when(Condition::modified(&key, old.map_or(Revision(0), |old| old.modified))).then(Op::put(key, value));
+        ciborium::from_reader(old.as_ref().map_or(&value[..], |old| &old.value))
+            .expect("version 1 reads each object");
+    let txn = Txn::new()
+        .when(Condition::modified(&key, old.map_or(Revision(0), |old| old.modified)))
+        .then(Op::put(key, value));
     store.txn(entries.iter().map(Op::delete).fold(txn, Txn::then)).await.map(drop)
 }
 
@@ -126,8 +150,13 @@ async fn build<const IS_UNIQUE: bool>(store: &Store, cx: &Context) -> Ended {
         built = table.build_indexes() => built?,
     };
     let entries = store.range(Keys::prefix("table\0buoys\0bay\0")).await?.items;
-    for same in table.list().await?.0.iter().filter(|it| it.object.bay.is_some() && before.contains(it)) {
-        assert!(entries.iter().any(|entry| entry.value == same.object.id), "a build leaves {same:?} without an entry");
+    for same in
+        table.list().await?.0.iter().filter(|it| it.object.bay.is_some() && before.contains(it))
+    {
+        assert!(
+            entries.iter().any(|entry| entry.value == same.object.id),
+            "a build leaves {same:?} without an entry"
+        );
     }
     Ok(())
 }
@@ -139,9 +168,14 @@ pub async fn find(store: Store, cx: Context) -> Ended {
         let (view, bay) = (store.view().await?, cx.draw().pick(&BAYS));
         let mut scan = view.list::<Buoy>().await?;
         scan.retain(|it| it.object.bay.as_deref() == Some(bay));
-        assert!(scan.iter().filter(|it| it.object.is_checked).count() <= 1, "a unique index has accepted {scan:?}");
+        assert!(
+            scan.iter().filter(|it| it.object.is_checked).count() <= 1,
+            "a unique index has accepted {scan:?}"
+        );
         let later = store.table::<Buoy>().find("bay", bay).await?;
-        let is_right = |it: &Versioned<Buoy>| scan.contains(it) || it.version > view.revision() && it.object.bays() == [bay];
+        let is_right = |it: &Versioned<Buoy>| {
+            scan.contains(it) || it.version > view.revision() && it.object.bays() == [bay]
+        };
         assert!(later.iter().all(is_right), "an index has {later:?} after the scan {scan:?}");
         cx.sleep(millis(&cx, 0, 100)).await;
         assert_eq!(view.find::<Buoy>("bay", bay).await?, scan, "an index differs from a scan");
@@ -151,10 +185,15 @@ pub async fn find(store: Store, cx: Context) -> Ended {
 
 /// A read has each earlier write, a wait ends with its key, and local reads never go back.
 pub async fn read(store: Store, cx: Context) -> Ended {
-    let (key, local, _owed) = (format!("k/{}", cx.draw().unique()), store.local(), cx.owe("a key that was put"));
+    let (key, local, _owed) =
+        (format!("k/{}", cx.draw().unique()), store.local(), cx.owe("a key that was put"));
     let put = async {
         let revision = store.put(&key, "").await?;
-        assert_eq!(store.get(&key).await?.map(|item| item.modified), Some(revision), "a read lacks an earlier write");
+        assert_eq!(
+            store.get(&key).await?.map(|item| item.modified),
+            Some(revision),
+            "a read lacks an earlier write"
+        );
         Ok(revision)
     };
     let (item, revision) = tokio::try_join!(biased; local.wait_for(&key), put)?;

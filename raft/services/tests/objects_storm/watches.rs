@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use squall_raft::Failure;
-use squall_services::objects::{Error, Event, Found, Item, Keys, Op, Outcome, Revision, Txn, Watch};
+use squall_services::objects::{
+    Error, Event, Found, Item, Keys, Op, Outcome, Revision, Txn, Watch,
+};
 use squall_sim::{Context, Sim};
 
 use super::{Ended, Store, millis, one_in};
@@ -22,16 +24,27 @@ struct Mirror {
 
 impl Mirror {
     fn new(store: &Store, keys: Keys, found: &Found, with_previous: bool) -> Self {
-        let watch =
-            if with_previous { Store::watch_with_previous } else { Store::watch }(store, keys.clone(), found.revision.next());
+        let watch = if with_previous { Store::watch_with_previous } else { Store::watch }(
+            store,
+            keys.clone(),
+            found.revision.next(),
+        );
         Self { items: among(&keys, found), keys, watch, with_previous, revision: found.revision }
     }
 
     async fn step(&mut self) -> Ended {
         let change = self.watch.next().await.inspect_err(|error| {
-            assert!(!matches!(error, Error::Compacted { found, oldest, .. } if found >= oldest), "a watch ends early: {error}");
+            assert!(
+                !matches!(error, Error::Compacted { found, oldest, .. } if found >= oldest),
+                "a watch ends early: {error}"
+            );
         })?;
-        assert!(self.revision < change.revision, "a watch yields revision {} after {}", change.revision, self.revision);
+        assert!(
+            self.revision < change.revision,
+            "a watch yields revision {} after {}",
+            change.revision,
+            self.revision
+        );
         assert!(!change.events.is_empty(), "a watch yields no events");
         self.revision = change.revision;
         for event @ Event { item, previous, .. } in &*change.events {
@@ -40,9 +53,18 @@ impl Mirror {
             } else {
                 self.items.insert(item.key.clone(), item.clone())
             };
-            let next = before.as_ref().map_or((change.revision, 1), |before| (before.created, before.version + 1));
-            let follows = if event.is_deletion() { before.is_some() } else { (item.created, item.version) == next };
-            assert!(self.keys.contains(&item.key) && item.modified == change.revision, "a watch yields the foreign {event:?}");
+            let next = before
+                .as_ref()
+                .map_or((change.revision, 1), |before| (before.created, before.version + 1));
+            let follows = if event.is_deletion() {
+                before.is_some()
+            } else {
+                (item.created, item.version) == next
+            };
+            assert!(
+                self.keys.contains(&item.key) && item.modified == change.revision,
+                "a watch yields the foreign {event:?}"
+            );
             assert!(
                 follows && previous.as_ref() == before.as_ref().filter(|_| self.with_previous),
                 "a watch yields {event:?} after {before:?}"
@@ -58,42 +80,68 @@ impl Mirror {
             self.step().await?;
         }
         let is_right = self.revision == found.revision && self.items == among(&self.keys, found);
-        assert!(is_right, "a watch of {:?} at revision {} differs from a read at {}", self.keys, self.revision, found.revision);
+        assert!(
+            is_right,
+            "a watch of {:?} at revision {} differs from a read at {}",
+            self.keys, self.revision, found.revision
+        );
         Ok(())
     }
 }
 
 fn among(keys: &Keys, found: &Found) -> BTreeMap<Bytes, Item> {
-    found.items.iter().filter(|item| keys.contains(&item.key)).map(|item| (item.key.clone(), item.clone())).collect()
+    found
+        .items
+        .iter()
+        .filter(|item| keys.contains(&item.key))
+        .map(|item| (item.key.clone(), item.clone()))
+        .collect()
 }
 
 /// Makes changes, and returns the keys with a prefix afterwards.
-async fn change(store: &Store, ops: impl IntoIterator<Item = Op>, prefix: &str) -> Result<Found, Error> {
+async fn change(
+    store: &Store,
+    ops: impl IntoIterator<Item = Op>,
+    prefix: &str,
+) -> Result<Found, Error> {
     let txn = ops.into_iter().fold(Txn::new(), Txn::then).then(Op::range(Keys::prefix(prefix)));
-    let Some(Outcome::Found(found)) = store.txn(txn).await?.outcomes.pop() else { panic!("a range has no outcome") };
+    let Some(Outcome::Found(found)) = store.txn(txn).await?.outcomes.pop() else {
+        panic!("a range has no outcome")
+    };
     Ok(found)
 }
 
 /// Watches come and go while this client and others write. Some are read late.
 pub async fn follow(store: Store, cx: Context) -> Ended {
-    let (mut draw, mut mirrors, mut found) = (cx.draw(), Vec::new(), store.range(Keys::prefix("w/")).await?);
+    let (mut draw, mut mirrors, mut found) =
+        (cx.draw(), Vec::new(), store.range(Keys::prefix("w/")).await?);
     // Many quiet watches share their requests.
-    let _idle = Vec::from_iter((0..draw.pick(&[0, 9])).map(|at| store.watch(format!("w/a/{at}x"), found.revision.next())));
+    let _idle = Vec::from_iter(
+        (0..draw.pick(&[0, 9])).map(|at| store.watch(format!("w/a/{at}x"), found.revision.next())),
+    );
     for _ in 0..draw.between(1, 4) {
         for _ in 0..2 {
             let (key, other) = (draw.pick(&KEYS), draw.pick(&KEYS));
-            let keys = draw.pick(&[key.into(), Keys::prefix(&key[..3]), Keys::between(key.min(other), key.max(other))]);
+            let keys = draw.pick(&[
+                key.into(),
+                Keys::prefix(&key[..3]),
+                Keys::between(key.min(other), key.max(other)),
+            ]);
             mirrors.push(Mirror::new(&store, keys, &found, draw.any()));
         }
         mirrors.retain(|_| !one_in(&cx, 8));
         cx.sleep(millis(&cx, 0, 200)).await;
         let (key, other) = (draw.pick(&KEYS), draw.pick(&KEYS));
-        let further = (other != key).then(|| if draw.any() { Op::delete(other) } else { Op::put(other, "") });
+        let further =
+            (other != key).then(|| if draw.any() { Op::delete(other) } else { Op::put(other, "") });
         found = match change(&store, further.into_iter().chain([Op::put(key, "")]), "w/").await {
             Err(Error::Cluster(_)) => return outlive(&store, &cx, mirrors).await,
             found => found?,
         };
-        for mirror in mirrors.iter_mut().filter(|mirror| mirror.keys.contains(key.as_bytes()) && !one_in(&cx, 4)) {
+        for mirror in mirrors
+            .iter_mut()
+            .filter(|mirror| mirror.keys.contains(key.as_bytes()) && !one_in(&cx, 4))
+        {
             mirror.reach(&cx, &found).await?;
         }
     }
@@ -128,7 +176,8 @@ pub async fn bulk(store: Store, cx: Context) -> Ended {
     // A page counts the key of each deletion, and that of its previous item.
     let puts = (0..34).map(|at| Op::put(format!("x/{at:04000}"), ""));
     store.txn(puts.fold(Txn::new(), Txn::then)).await?;
-    let mut mirror = Mirror::new(&store, Keys::prefix("x/"), &store.range(Keys::prefix("x/")).await?, true);
+    let mut mirror =
+        Mirror::new(&store, Keys::prefix("x/"), &store.range(Keys::prefix("x/")).await?, true);
     mirror.reach(&cx, &change(&store, [Op::delete(Keys::prefix("x/"))], "x/").await?).await?;
     store.compact(store.put("x", "").await?).await
 }

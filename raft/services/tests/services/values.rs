@@ -1,4 +1,5 @@
-//! One suite of types, in each place that stores a user's value: commands, answers, states, tables and a protocol's journal.
+//! One suite of types, in each place that stores a user's value: commands, answers, states, tables
+//! and a protocol's journal.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
@@ -103,8 +104,14 @@ impl Machine for Samples {
 #[tokio::test]
 async fn commands_answers_and_states_keep_each_value() {
     let (network, disk) = (MemNetwork::new(), MemDisk::new());
-    let start =
-        async || Raft::<Samples>::builder("").in_memory(&network, "a:1", disk.clone()).start().await.unwrap().within(LONG);
+    let start = async || {
+        Raft::<Samples>::builder("")
+            .in_memory(&network, "a:1", disk.clone())
+            .start()
+            .await
+            .unwrap()
+            .within(LONG)
+    };
     let raft = start().await;
     for sample in suite() {
         assert_eq!(raft.apply(sample.clone()).await.unwrap().answer, sample);
@@ -152,7 +159,8 @@ async fn a_table_keeps_each_value_in_its_released_bytes_or_in_some_that_old_read
         store.table().create(&row).await.unwrap();
         assert_eq!(store.table::<Row<Sample>>().get("only").await.unwrap().unwrap().object, row);
 
-        let (stored, mut released) = (store.get("table\0rows\0\0only").await.unwrap().unwrap().value, Vec::new());
+        let (stored, mut released) =
+            (store.get("table\0rows\0\0only").await.unwrap().unwrap().value, Vec::new());
         if plain().contains(&row.fields) {
             ciborium::into_writer(&([(); 0], &row), &mut released).unwrap();
             assert_eq!(stored, released);
@@ -166,12 +174,14 @@ async fn a_table_keeps_each_value_in_its_released_bytes_or_in_some_that_old_read
 #[tokio::test]
 async fn updates_by_an_older_type_keep_each_value_while_the_format_changes() {
     let store = single().await;
-    let (rows, first, second) = (store.table::<Row<Newer>>(), Sample::Address(HOME), Sample::Patch(Some(None)));
+    let (rows, first, second) =
+        (store.table::<Row<Newer>>(), Sample::Address(HOME), Sample::Patch(Some(None)));
     for added in suite() {
         let newer = |known: &Sample| row(Newer { known: known.clone(), added: added.clone() });
         let mut version = rows.create(&newer(&first)).await.unwrap();
         for known in [&second, &second, &first, &first, &second] {
-            version = store.table().update(&row(Older { known: known.clone() }), version).await.unwrap();
+            version =
+                store.table().update(&row(Older { known: known.clone() }), version).await.unwrap();
             assert_eq!(rows.get("only").await.unwrap().unwrap().object, newer(known));
         }
         rows.remove("only").await.unwrap();
@@ -203,8 +213,7 @@ impl Protocol for Diary {
 
 #[test]
 fn a_journal_keeps_each_value() {
-    let text =
-        r#"Scenario(nodes: 1, safety: "1s", clients: [Kv()], faults: [(when: At("500ms"), lasts: "50ms", what: Kill(Any))])"#;
+    let text = r#"Scenario(nodes: 1, safety: "1s", clients: [Kv()], faults: [(when: At("500ms"), lasts: "50ms", what: Kill(Any))])"#;
     let plan = Plan::draw("", &Scenario::parse("", text).unwrap(), 1);
     let judged = judge(plan.into(), &protocol::system::<Diary>("diary"), How::default()).unwrap();
     assert!(HAS_RECOVERED.load(Relaxed), "{:?}", judged.failure);

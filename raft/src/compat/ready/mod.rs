@@ -1,7 +1,9 @@
-//! Step, tick, ready, advance: for callers who drive Raft themselves, as with etcd's raft or raft-rs.
+//! Step, tick, ready, advance: for callers who drive Raft themselves, as with etcd's raft or
+//! raft-rs.
 //!
-//! The caller hands messages, ticks and proposals to [`RawNode`]. [`RawNode::ready`] returns the results: data to
-//! persist, messages to send and entries to apply. The caller owns the disk, the network and the state machine.
+//! The caller hands messages, ticks and proposals to [`RawNode`]. [`RawNode::ready`] returns the
+//! results: data to persist, messages to send and entries to apply. The caller owns the disk, the
+//! network and the state machine.
 //!
 //! | there | here |
 //! | --- | --- |
@@ -17,9 +19,10 @@
 //! | `ApplySnapshot`, `MsgSnap` | [`Batch::snapshot`], [`Batch::restore`]. [`RawNode::step`] takes a leader's snapshot in parts |
 //!
 //! # Order
-//! Similar interfaces only document the order of persisting and sending. A caller that gets it wrong loses votes or acknowledged
-//! entries. Here, a message that promises something persistent is handed out only when the caller has confirmed that the bytes
-//! are durable. The confirmation takes a [`Persisted`], which only a [`Batch`] yields, and only once:
+//! Similar interfaces only document the order of persisting and sending. A caller that gets it
+//! wrong loses votes or acknowledged entries. Here, a message that promises something persistent is
+//! handed out only when the caller has confirmed that the bytes are durable. The confirmation takes
+//! a [`Persisted`], which only a [`Batch`] yields, and only once:
 //!
 //! ```compile_fail,E0382
 //! # fn write(batch: squall_raft::compat::ready::Batch) {
@@ -28,9 +31,10 @@
 //! # }
 //! ```
 //!
-//! Batches are written in their order. Their receipts may come back in any order, but each counts only when all earlier
-//! ones are back. Committed entries are handed out when they are durable *on this node* as well, so a state machine
-//! with a disk of its own is never ahead of its log. No entries come out between a snapshot to restore and its confirmation.
+//! Batches are written in their order. Their receipts may come back in any order, but each counts
+//! only when all earlier ones are back. Committed entries are handed out when they are durable *on
+//! this node* as well, so a state machine with a disk of its own is never ahead of its log. No
+//! entries come out between a snapshot to restore and its confirmation.
 //!
 //! # Example: a cluster of one
 //!
@@ -113,11 +117,12 @@ use crate::observation::{Observation, Refusal, RoleKind};
 use crate::process::Boot;
 use crate::types::{BootNumber, IoId, LocalTime, LogId, LogIndex, NodeId};
 
-/// Length of a tick on the node's clock. Ticks are logical; the caller chooses the real time between them.
+/// Length of a tick on the node's clock. Ticks are logical; the caller chooses the real time
+/// between them.
 pub const TICK_NS: u64 = 1_000_000;
 
-/// Time without any persisted write after which a node steps down, in shortest election timeouts. It equals five of the
-/// longest ones, as by default elsewhere.
+/// Time without any persisted write after which a node steps down, in shortest election timeouts.
+/// It equals five of the longest ones, as by default elsewhere.
 const DISK_STALL_ELECTIONS: u64 = 10;
 
 /// Timings counted in ticks.
@@ -126,7 +131,10 @@ const DISK_STALL_ELECTIONS: u64 = 10;
 /// use squall_raft::compat::ready::{TICK_NS, Ticks};
 ///
 /// let timing = Ticks { election: 10, heartbeat: 1 }.timing();
-/// assert_eq!((timing.election_timeout_min_ns, timing.election_timeout_max_ns), (10 * TICK_NS, 20 * TICK_NS));
+/// assert_eq!(
+///     (timing.election_timeout_min_ns, timing.election_timeout_max_ns),
+///     (10 * TICK_NS, 20 * TICK_NS)
+/// );
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Ticks {
@@ -187,7 +195,8 @@ pub struct Ready {
     pub soft_state: Option<SoftState>,
     /// The data to persist, after all earlier batches.
     pub batch: Option<Batch>,
-    /// Messages to send now, in this order. A message that depends on an unfinished write comes later.
+    /// Messages to send now, in this order. A message that depends on an unfinished write comes
+    /// later.
     pub messages: Vec<Message>,
     /// Consecutive entries that are committed and durable on this node. Each is handed out once.
     pub committed_entries: Vec<Entry>,
@@ -236,13 +245,18 @@ impl RawNode {
         Ok(Self::boot(config, BootNumber(1), entropy, Restored::default(), LogIndex(0)))
     }
 
-    /// Restarts a node from its persisted state. Entries up to `applied` are not handed out again. Pass 0 if the state
-    /// machine is empty at each start, otherwise the last index that it has stored itself. If the log no longer reaches it, the
-    /// first batch has a snapshot to restore. The members are those in the log and the snapshot.
+    /// Restarts a node from its persisted state. Entries up to `applied` are not handed out again.
+    /// Pass 0 if the state machine is empty at each start, otherwise the last index that it has
+    /// stored itself. If the log no longer reaches it, the first batch has a snapshot to restore.
+    /// The members are those in the log and the snapshot.
     ///
     /// # Errors
     /// If the storage holds no node.
-    pub fn restart(storage: &MemStorage, applied: LogIndex, entropy: u64) -> Result<Self, RestartError> {
+    pub fn restart(
+        storage: &MemStorage,
+        applied: LogIndex,
+        entropy: u64,
+    ) -> Result<Self, RestartError> {
         let (config, boot) = storage.start().ok_or(RestartError::NeverStarted)?;
         config.validate()?;
         let boot = BootNumber(boot.0 + 1);
@@ -254,7 +268,13 @@ impl RawNode {
         Ok(node)
     }
 
-    fn boot(config: Config, number: BootNumber, entropy: u64, restored: Restored, applied: LogIndex) -> Self {
+    fn boot(
+        config: Config,
+        number: BootNumber,
+        entropy: u64,
+        restored: Restored,
+        applied: LogIndex,
+    ) -> Self {
         let now = LocalTime(0);
         let pending = Pending::new(Write::Start { config: Box::new(config.clone()), boot: number });
         let snapshots = Snapshots::new(config.cluster, config.snapshots.trailing_entries);
@@ -290,8 +310,9 @@ impl RawNode {
         self.pending.refusal_from(observed).map_or(Ok(()), Err)
     }
 
-    /// Puts a command into the log if this node leads. The command is never forwarded to another node. Its outcome is
-    /// open until it is among the committed entries, or until another entry has its index.
+    /// Puts a command into the log if this node leads. The command is never forwarded to another
+    /// node. Its outcome is open until it is among the committed entries, or until another entry
+    /// has its index.
     ///
     /// # Errors
     /// If the command was refused. It then has no effect.
@@ -301,8 +322,8 @@ impl RawNode {
         self.pending.end_proposal().expect("the core tells at once what becomes of a proposal")
     }
 
-    /// Puts several commands into the log, which are written and sent together. Returns the same results as single
-    /// calls of [`Self::propose`], in order.
+    /// Puts several commands into the log, which are written and sent together. Returns the same
+    /// results as single calls of [`Self::propose`], in order.
     pub fn propose_all(
         &mut self,
         batch: impl IntoIterator<Item = Bytes>,
@@ -341,8 +362,8 @@ impl RawNode {
         !self.pending.is_empty() || self.present_soft_state() != self.soft_state || self.may_apply()
     }
 
-    /// Takes out the work to do. It need not be finished before the next call: batches may be written elsewhere, as
-    /// long as they are written in order.
+    /// Takes out the work to do. It need not be finished before the next call: batches may be
+    /// written elsewhere, as long as they are written in order.
     #[inline(always)] // A `Ready` is large. Its parts then stay where the caller uses them.
     pub fn ready(&mut self) -> Ready {
         let soft_state = self.present_soft_state();
@@ -359,8 +380,8 @@ impl RawNode {
         }
     }
 
-    /// Tells the node that everything in a `Ready` was done. Its batch must be written and synced, and its snapshot restored, if it
-    /// has one for the state machine.
+    /// Tells the node that everything in a `Ready` was done. Its batch must be written and synced,
+    /// and its snapshot restored, if it has one for the state machine.
     #[inline(always)] // As `ready`.
     pub fn advance(&mut self, mut done: Ready) {
         // The next `Ready` needs similar space, so a steady stream allocates nothing.
@@ -374,14 +395,15 @@ impl RawNode {
         }
     }
 
-    /// Tells the node that a batch is durable, and that its snapshot was restored, if it has one for the state machine. Receipts of
-    /// another node or boot are ignored.
+    /// Tells the node that a batch is durable, and that its snapshot was restored, if it has one
+    /// for the state machine. Receipts of another node or boot are ignored.
     pub fn persisted(&mut self, receipt: Persisted) {
         if !receipt.is_of(&self.core) {
             return;
         }
         let first = self.batches - self.in_flight.len() as u64;
-        let position = receipt.number().checked_sub(first).and_then(|position| usize::try_from(position).ok());
+        let position =
+            receipt.number().checked_sub(first).and_then(|position| usize::try_from(position).ok());
         if let Some(batch) = position.and_then(|position| self.in_flight.get_mut(position)) {
             batch.is_durable = true;
         }
@@ -414,7 +436,11 @@ impl RawNode {
         let (end, content) = self.pending.take_batch()?;
         let number = self.batches;
         self.batches += 1;
-        self.in_flight.push_back(InFlight { end, is_durable: false, restores: content.restore.is_some() });
+        self.in_flight.push_back(InFlight {
+            end,
+            is_durable: false,
+            restores: content.restore.is_some(),
+        });
         Some(Batch::new(&self.core, number, content))
     }
 
@@ -427,11 +453,13 @@ impl RawNode {
     /// True if a further entry may be applied.
     #[inline]
     fn may_apply(&self) -> bool {
-        let is_at_hand = || matches!(self.core.log().payload(self.handed_out.next()), View::Ready(_));
+        let is_at_hand =
+            || matches!(self.core.log().payload(self.handed_out.next()), View::Ready(_));
         self.last_to_apply() > self.handed_out && self.restoring == 0 && is_at_hand()
     }
 
-    /// The next committed entries, as many as one append may carry. The rest comes with the next `Ready`.
+    /// The next committed entries, as many as one append may carry. The rest comes with the next
+    /// `Ready`.
     #[inline(always)]
     fn next_committed(&mut self) -> Vec<Entry> {
         if self.last_to_apply() > self.handed_out && self.restoring == 0 {
@@ -442,8 +470,14 @@ impl RawNode {
 
     fn collect_committed(&mut self) {
         let limits = self.core.limits();
-        let last = self.last_to_apply().min(LogIndex(self.handed_out.0 + u64::from(limits.append_entries_max)));
-        self.committed.extend(self.core.log().run(self.handed_out.next(), last, limits.append_bytes_max));
+        let last = self
+            .last_to_apply()
+            .min(LogIndex(self.handed_out.0 + u64::from(limits.append_entries_max)));
+        self.committed.extend(self.core.log().run(
+            self.handed_out.next(),
+            last,
+            limits.append_bytes_max,
+        ));
         self.handed_out = self.committed.last().map_or(self.handed_out, |entry| entry.id.index);
     }
 }

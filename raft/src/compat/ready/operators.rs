@@ -1,7 +1,9 @@
 //! Requests of operators: to change the members, and to transfer leadership.
 //!
-//! Both take some time. The call returns a refusal at once, or a number under which the outcome comes out later.
-//! Not here: the steps of a change ([`crate::core::membership`]) and of a leadership transfer ([`crate::core::handover`]).
+//! Both take some time. The call returns a refusal at once, or a number under which the outcome
+//! comes out later.
+//! Not here: the steps of a change ([`crate::core::membership`]) and of a leadership transfer
+//! ([`crate::core::handover`]).
 
 use thiserror::Error;
 
@@ -29,8 +31,8 @@ pub enum OperatorError<E> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum OperatorOutcome {
-    /// The new members are in the log, in this entry, and the node acts by them. The change is final when the entry is among the
-    /// committed ones. Or the members stay as they are.
+    /// The new members are in the log, in this entry, and the node acts by them. The change is
+    /// final when the entry is among the committed ones. Or the members stay as they are.
     Change(Result<LogId, ChangeError>),
     /// This member campaigns or leads, and the node leads no more. Or the node keeps leading.
     HandOver(Result<NodeId, HandoverError>),
@@ -39,8 +41,9 @@ pub enum OperatorOutcome {
 }
 
 impl RawNode {
-    /// Changes the members. New voters first get the log without a vote. If several voters differ, the old and the new ones
-    /// decide together for a while. So one change may append several configurations.
+    /// Changes the members. New voters first get the log without a vote. If several voters differ,
+    /// the old and the new ones decide together for a while. So one change may append several
+    /// configurations.
     ///
     /// [`Self::next_outcome`] returns the id of the last one under the returned number.
     ///
@@ -56,14 +59,20 @@ impl RawNode {
         }
     }
 
-    /// Transfers leadership to a voter, or to the one that lacks least if none is named. Commands are refused as
-    /// [`RequestError::Busy`] meanwhile. If it takes longer than `ticks`, the node keeps leading.
+    /// Transfers leadership to a voter, or to the one that lacks least if none is named. Commands
+    /// are refused as [`RequestError::Busy`] meanwhile. If it takes longer than `ticks`, the node
+    /// keeps leading.
     ///
     /// [`Self::next_outcome`] returns the outcome under the returned number.
     ///
     /// # Errors
-    /// If the node does not lead, or cannot transfer leadership to that member. The node then keeps leading.
-    pub fn hand_over(&mut self, to: Option<NodeId>, ticks: u32) -> Result<RequestId, OperatorError<HandoverError>> {
+    /// If the node does not lead, or cannot transfer leadership to that member. The node then keeps
+    /// leading.
+    pub fn hand_over(
+        &mut self,
+        to: Option<NodeId>,
+        ticks: u32,
+    ) -> Result<RequestId, OperatorError<HandoverError>> {
         self.settle_lost_transfer();
         let ticket = self.pending.begin();
         self.input(Input::HandOver { ticket, to, within_ns: u64::from(ticks) * TICK_NS });
@@ -77,19 +86,25 @@ impl RawNode {
         Ok(ticket)
     }
 
-    /// Takes the next outcome of a change or a leadership transfer. Each accepted request has one. Inputs of any kind may bring it.
+    /// Takes the next outcome of a change or a leadership transfer. Each accepted request has one.
+    /// Inputs of any kind may bring it.
     pub fn next_outcome(&mut self) -> Option<(RequestId, OperatorOutcome)> {
         self.settle_lost_transfer();
         self.pending.operator_outcomes.pop_front()
     }
 
-    /// Tells the outcome of a leadership transfer by the next leader, if it is known in time. The old leader often learns of the later
-    /// term before it learns who campaigns, because the request for its vote waits for a disk.
+    /// Tells the outcome of a leadership transfer by the next leader, if it is known in time. The
+    /// old leader often learns of the later term before it learns who campaigns, because the
+    /// request for its vote waits for a disk.
     fn settle_lost_transfer(&mut self) {
         let leader = self.core.leader();
         let is_settled = |handover: &mut Handover| leader.is_some() || self.now >= handover.until;
         if let Some(Handover { ticket, to, .. }) = self.pending.lost_transfer.take_if(is_settled) {
-            let outcome = if leader == Some(to) { OperatorOutcome::HandOver(Ok(to)) } else { OperatorOutcome::Unknown };
+            let outcome = if leader == Some(to) {
+                OperatorOutcome::HandOver(Ok(to))
+            } else {
+                OperatorOutcome::Unknown
+            };
             self.pending.operator_outcomes.push_back((ticket, outcome));
         }
     }

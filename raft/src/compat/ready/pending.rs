@@ -27,7 +27,8 @@ pub(super) struct Pending {
     pub operator_outcomes: VecDeque<(RequestId, OperatorOutcome)>,
     /// Parts of snapshots that the node must read or take.
     pub parts: VecDeque<PartWork>,
-    /// Batches that end with a snapshot, and the ids of their last writes. Later writes belong to the next batch.
+    /// Batches that end with a snapshot, and the ids of their last writes. Later writes belong to
+    /// the next batch.
     ended: VecDeque<(IoId, Content)>,
     writes: Vec<Write>,
     /// The id of the last write.
@@ -40,7 +41,8 @@ pub(super) struct Pending {
     reads: BTreeMap<RequestId, Bytes>,
     /// The number of requests so far.
     tickets: u64,
-    /// The request in progress. Its outcome is returned at once, and is not part of the next `Ready`.
+    /// The request in progress. Its outcome is returned at once, and is not part of the next
+    /// `Ready`.
     present: Option<RequestId>,
     /// The outcomes of proposals, and the refusals of other requests.
     outcomes: Vec<(RequestId, Result<LogId, RequestError>)>,
@@ -101,14 +103,25 @@ impl Pending {
     #[inline]
     pub fn take_batch(&mut self) -> Option<(IoId, Content)> {
         if self.ended.is_empty() && !self.writes.is_empty() {
-            return Some((self.written, Content { writes: take(&mut self.writes), ..Content::default() }));
+            return Some((
+                self.written,
+                Content { writes: take(&mut self.writes), ..Content::default() },
+            ));
         }
         self.ended.pop_front()
     }
 
-    /// Ends the present batch with a snapshot to persist, together with the log's new head, and one to restore.
-    pub fn end_batch(&mut self, snapshot: Option<(Arc<Snapshot>, LogId)>, restore: Option<Arc<Snapshot>>) {
-        self.ended.push_back((self.written, Content { writes: take(&mut self.writes), snapshot, restore }));
+    /// Ends the present batch with a snapshot to persist, together with the log's new head, and one
+    /// to restore.
+    pub fn end_batch(
+        &mut self,
+        snapshot: Option<(Arc<Snapshot>, LogId)>,
+        restore: Option<Arc<Snapshot>>,
+    ) {
+        self.ended.push_back((
+            self.written,
+            Content { writes: take(&mut self.writes), snapshot, restore },
+        ));
     }
 
     /// The vector for the next writes.
@@ -121,7 +134,8 @@ impl Pending {
         self.durable = Some(durable);
         for _ in 0..self.waiting.len() {
             if let Some((after, message)) = self.waiting.pop_front() {
-                self.send(after, message); // Messages that still wait go to the back, so all keep their order.
+                // Messages that still wait go to the back, so all keep their order.
+                self.send(after, message);
             }
         }
     }
@@ -157,8 +171,13 @@ impl Pending {
 
     /// Takes the outcome of a request if it is a refusal. The caller gets it at once.
     pub fn take_refusal_of(&mut self, ticket: RequestId) -> Option<OperatorOutcome> {
-        let is_refusal = |outcome: &_| matches!(outcome, OperatorOutcome::Change(Err(_)) | OperatorOutcome::HandOver(Err(_)));
-        let at = self.operator_outcomes.iter().position(|(of, outcome)| *of == ticket && is_refusal(outcome))?;
+        let is_refusal = |outcome: &_| {
+            matches!(outcome, OperatorOutcome::Change(Err(_)) | OperatorOutcome::HandOver(Err(_)))
+        };
+        let at = self
+            .operator_outcomes
+            .iter()
+            .position(|(of, outcome)| *of == ticket && is_refusal(outcome))?;
         self.operator_outcomes.remove(at).map(|(_, outcome)| outcome)
     }
 
@@ -185,7 +204,8 @@ impl Pending {
         self.outcomes.pop().map(|(_, outcome)| outcome)
     }
 
-    /// Ends a batch and returns its outcomes in the order of the proposals. The core reports refusals first.
+    /// Ends a batch and returns its outcomes in the order of the proposals. The core reports
+    /// refusals first.
     pub fn end_all(&mut self) -> impl Iterator<Item = Result<LogId, RequestError>> + '_ {
         self.outcomes.sort_unstable_by_key(|(ticket, _)| *ticket);
         self.outcomes.drain(..).map(|(_, outcome)| outcome)
@@ -194,7 +214,9 @@ impl Pending {
     /// The reason why a message was refused, if an observation from this position on has one.
     #[inline]
     pub fn refusal_from(&self, position: usize) -> Option<Refusal> {
-        let reason = |observation: &_| if let Observation::Refused { reason } = observation { Some(*reason) } else { None };
+        let reason = |observation: &_| {
+            if let Observation::Refused { reason } = observation { Some(*reason) } else { None }
+        };
         self.observations[position..].iter().rev().find_map(reason)
     }
 }
@@ -208,7 +230,9 @@ impl Output for Pending {
                 put(&mut self.writes, what.into());
             }
             Effect::Send { message, after } => self.send(after, message),
-            Effect::Proposed { ticket, id } if self.changes.is_empty() => put(&mut self.outcomes, (ticket, Ok(id))),
+            Effect::Proposed { ticket, id } if self.changes.is_empty() => {
+                put(&mut self.outcomes, (ticket, Ok(id)))
+            }
             Effect::Observe(observation) => put(&mut self.observations, observation),
             other => self.push_other(other),
         }
@@ -220,7 +244,9 @@ impl Pending {
     #[inline(never)]
     fn push_other(&mut self, effect: Effect) {
         match effect {
-            Effect::Persist { .. } | Effect::Send { .. } | Effect::Observe(_) => unreachable!("`push` takes it"),
+            Effect::Persist { .. } | Effect::Send { .. } | Effect::Observe(_) => {
+                unreachable!("`push` takes it")
+            }
             Effect::Proposed { ticket, id } if self.end_change(ticket) => {
                 self.operator_outcomes.push_back((ticket, OperatorOutcome::Change(Ok(id))));
             }
@@ -235,7 +261,9 @@ impl Pending {
             Effect::NotHandedOver { ticket, why } => {
                 self.operator_outcomes.push_back((ticket, OperatorOutcome::HandOver(Err(why))));
             }
-            Effect::Abandoned { ticket } if self.handover.is_some_and(|handover| handover.ticket == ticket) => {
+            Effect::Abandoned { ticket }
+                if self.handover.is_some_and(|handover| handover.ticket == ticket) =>
+            {
                 self.lost_transfer = self.handover.take();
             }
             Effect::Abandoned { ticket } => {
@@ -244,8 +272,12 @@ impl Pending {
             }
             // The batch that ends after this input has the log's new head.
             Effect::Purge { id, .. } => self.written = id,
-            Effect::ReadPart { to, last, offset } => self.parts.push_back(PartWork::Read { to, last, offset }),
-            Effect::KeepPart { asked, part } => self.parts.push_back(PartWork::Keep { asked, part }),
+            Effect::ReadPart { to, last, offset } => {
+                self.parts.push_back(PartWork::Read { to, last, offset })
+            }
+            Effect::KeepPart { asked, part } => {
+                self.parts.push_back(PartWork::Keep { asked, part })
+            }
             Effect::ReadReady { ticket, index } => {
                 if let Some(context) = self.reads.remove(&ticket) {
                     self.read_states.push(ReadState { context, index });
@@ -254,7 +286,8 @@ impl Pending {
             // A campaign has no further outcome, and commands are never forwarded here.
             Effect::Campaigning { .. } | Effect::Forwarded { .. } => {}
             Effect::Refused { ticket, why } => self.turn_away(ticket, why),
-            // All payloads stay in memory, because this interface never evicts them. So none is lost, either.
+            // All payloads stay in memory, because this interface never evicts them. So none is
+            // lost, either.
             Effect::Fetch { .. } | Effect::Mend { .. } | Effect::SnapshotWanted { .. } => {}
             // The snapshot is in memory, so it was damaged on its way. The core sends it again.
             Effect::SnapshotDamaged { .. } => {}
@@ -265,7 +298,9 @@ impl Pending {
     fn turn_away(&mut self, ticket: RequestId, why: RequestError) {
         self.end_change(ticket);
         match self.reads.remove(&ticket) {
-            Some(context) if self.present != Some(ticket) => self.dropped_reads.push((context, why)),
+            Some(context) if self.present != Some(ticket) => {
+                self.dropped_reads.push((context, why))
+            }
             _ => self.outcomes.push((ticket, Err(why))),
         }
     }

@@ -8,7 +8,8 @@
 //!                                                   +--> Batch: restore the state machine, persist it
 //! ```
 //!
-//! A snapshot travels as a file. The file begins with the header's record ([`crate::store::snapshot`]), and the rest is the state.
+//! A snapshot travels as a file. The file begins with the header's record
+//! ([`crate::store::snapshot`]), and the rest is the state.
 //! Not here: the decision that a follower needs one ([`crate::core::snapshots`]).
 
 use std::sync::Arc;
@@ -24,7 +25,8 @@ use crate::message::{Envelope, SnapshotPart};
 use crate::store::snapshot::{Records, SnapshotFault, SnapshotHeader, put_record};
 use crate::types::{ClusterId, LogId, LogIndex, NodeId, Term};
 
-/// The state of a caller's state machine after an entry, with all that a node needs to continue from there.
+/// The state of a caller's state machine after an entry, with all that a node needs to continue
+/// from there.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Snapshot {
     /// The last entry that it covers.
@@ -41,7 +43,8 @@ pub struct Snapshot {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum SnapshotError {
-    /// The node has not handed out this entry. After a restart, it first has to hear from a leader that the entry is committed.
+    /// The node has not handed out this entry. After a restart, it first has to hear from a leader
+    /// that the entry is committed.
     #[error("found a snapshot of index {found}, expected at most {last}, the last applied one")]
     NotApplied {
         /// The index that the snapshot covers.
@@ -60,13 +63,13 @@ pub enum SnapshotError {
 }
 
 impl RawNode {
-    /// Takes a snapshot of the caller's state machine, and compacts the log after it. `applied` is the last entry that the state
-    /// contains. The caller decides when. A later batch has the snapshot, to be persisted
-    /// ([`Batch::snapshot`](super::Batch::snapshot)).
+    /// Takes a snapshot of the caller's state machine, and compacts the log after it. `applied` is
+    /// the last entry that the state contains. The caller decides when. A later batch has the
+    /// snapshot, to be persisted ([`Batch::snapshot`](super::Batch::snapshot)).
     ///
-    /// [`Snapshots::trailing_entries`](crate::config::Snapshots::trailing_entries) stay in the log, for followers that are a
-    /// little behind. The node keeps the state for other followers. `Bytes::from_owner` takes a mapped file, so a large state
-    /// need not be in memory.
+    /// [`Snapshots::trailing_entries`](crate::config::Snapshots::trailing_entries) stay in the log,
+    /// for followers that are a little behind. The node keeps the state for other followers.
+    /// `Bytes::from_owner` takes a mapped file, so a large state need not be in memory.
     ///
     /// # Errors
     /// If the node has not handed out this entry, or has such a snapshot. Nothing changes then.
@@ -74,8 +77,11 @@ impl RawNode {
     /// ```
     /// # use bytes::Bytes;
     /// # use squall_raft::compat::ready::{MemStorage, RawNode, SnapshotError};
-    /// # use squall_raft::{config::Config, membership::Configuration, types::{ClusterId, LogIndex, NodeId}};
-    /// let mut config = Config::new(ClusterId(7), NodeId(1), Configuration::of_voters([NodeId(1)])?);
+    /// # use squall_raft::{
+    /// #     config::Config, membership::Configuration, types::{ClusterId, LogIndex, NodeId}
+    /// # };
+    /// let mut config =
+    ///     Config::new(ClusterId(7), NodeId(1), Configuration::of_voters([NodeId(1)])?);
     /// config.snapshots.trailing_entries = 0;
     /// let (mut node, mut disk) = (RawNode::start(config, 42)?, MemStorage::default());
     /// node.campaign()?;
@@ -99,7 +105,8 @@ impl RawNode {
     pub fn compact(&mut self, applied: LogIndex, state: Bytes) -> Result<LogId, SnapshotError> {
         let (log, newest) = (self.core.log(), self.core.snapshot().index);
         let may_cover = self.last_to_apply().min(self.handed_out);
-        let Some(last) = log.id_at(applied).filter(|_| newest < applied && applied <= may_cover) else {
+        let Some(last) = log.id_at(applied).filter(|_| newest < applied && applied <= may_cover)
+        else {
             return Err(if applied > may_cover {
                 SnapshotError::NotApplied { found: applied, last: may_cover }
             } else {
@@ -107,9 +114,14 @@ impl RawNode {
             });
         };
         let hash = log.hash_at(applied).unwrap_or_default();
-        let snapshot = Snapshot { last, hash, members: self.core.members_at(applied).clone(), state };
+        let snapshot =
+            Snapshot { last, hash, members: self.core.members_at(applied).clone(), state };
         let purge_to = LogIndex(applied.0.saturating_sub(self.snapshots.trailing_entries));
-        self.core.handle(self.now, Input::Snapshot(SnapshotInput::Kept { last, purge_to }), &mut self.pending);
+        self.core.handle(
+            self.now,
+            Input::Snapshot(SnapshotInput::Kept { last, purge_to }),
+            &mut self.pending,
+        );
         self.keep(Arc::new(snapshot), true);
         self.work_on_parts();
         Ok(last)
@@ -133,8 +145,12 @@ impl RawNode {
             PartWork::Keep { asked, part } => {
                 let last = part.last;
                 match self.snapshots.receive(&asked, *part) {
-                    Ok(Received::Part { offset }) => SnapshotInput::Written { asked: *asked, last, offset },
-                    Ok(Received::Whole(snapshot)) => return self.take_over(Some(*asked), Arc::new(snapshot)),
+                    Ok(Received::Part { offset }) => {
+                        SnapshotInput::Written { asked: *asked, last, offset }
+                    }
+                    Ok(Received::Whole(snapshot)) => {
+                        return self.take_over(Some(*asked), Arc::new(snapshot));
+                    }
                     Err(_) => SnapshotInput::Damaged { asked: *asked, last },
                 }
             }
@@ -142,11 +158,16 @@ impl RawNode {
         self.core.handle(self.now, Input::Snapshot(news), &mut self.pending);
     }
 
-    /// Continues from a snapshot: a leader's, or at a start (`asked` is `None`) the one in the storage.
+    /// Continues from a snapshot: a leader's, or at a start (`asked` is `None`) the one in the
+    /// storage.
     pub(super) fn take_over(&mut self, asked: Option<Envelope>, snapshot: Arc<Snapshot>) {
         let Snapshot { last, hash, .. } = *snapshot;
         let (is_stored, head) = (asked.is_none(), self.core.log().head());
-        self.core.handle(self.now, Input::Snapshot(SnapshotInput::Restored { asked, last, hash }), &mut self.pending);
+        self.core.handle(
+            self.now,
+            Input::Snapshot(SnapshotInput::Restored { asked, last, hash }),
+            &mut self.pending,
+        );
         if self.core.snapshot() == last {
             self.core.know_members(last.index, &snapshot.members);
             let must_persist = !is_stored || self.core.log().head() != head;
@@ -190,7 +211,8 @@ struct File {
 /// The first parts of a leader's snapshot.
 #[derive(Clone, Debug)]
 struct Draft {
-    /// The leader and its term. Another leader may have another state of the same length at the same entry.
+    /// The leader and its term. Another leader may have another state of the same length at the
+    /// same entry.
     leader: (NodeId, Term),
     last: LogId,
     file_bytes: u64,
@@ -212,7 +234,8 @@ impl Snapshots {
 
     fn keep(&mut self, snapshot: Arc<Snapshot>, core: &Core) {
         let Snapshot { last, hash, ref members, .. } = *snapshot;
-        let content = SnapshotHeader { cluster: self.cluster, last, hash, members: members.clone() };
+        let content =
+            SnapshotHeader { cluster: self.cluster, last, hash, members: members.clone() };
         let mut header = Vec::new();
         put_record(&content.encode(), &mut header);
         self.kept.retain(|file| core.is_sending(file.snapshot.last));
@@ -224,7 +247,11 @@ impl Snapshots {
     fn part(&self, last: LogId, offset: u64, bytes_max: u64) -> Option<Box<SnapshotPart>> {
         let File { header, snapshot } = self.kept.iter().find(|file| file.snapshot.last == last)?;
         let (header_bytes, state_bytes) = (header.len() as u64, snapshot.state.len() as u64);
-        let (piece, begin) = if offset < header_bytes { (header, offset) } else { (&snapshot.state, offset - header_bytes) };
+        let (piece, begin) = if offset < header_bytes {
+            (header, offset)
+        } else {
+            (&snapshot.state, offset - header_bytes)
+        };
         let rest = piece.get(usize::try_from(begin).ok()?..).filter(|rest| !rest.is_empty())?;
         let len = usize::try_from(bytes_max).unwrap_or(usize::MAX).min(rest.len());
         Some(Box::new(SnapshotPart {
@@ -239,9 +266,12 @@ impl Snapshots {
     fn receive(&mut self, asked: &Envelope, part: SnapshotPart) -> Result<Received, SnapshotFault> {
         let SnapshotPart { last, file_bytes, offset, bytes } = part;
         let leader = (asked.from.node, asked.term);
-        let is_same = |draft: &Draft| (draft.leader, draft.last, draft.file_bytes) == (leader, last, file_bytes);
+        let is_same = |draft: &Draft| {
+            (draft.leader, draft.last, draft.file_bytes) == (leader, last, file_bytes)
+        };
         let draft = self.draft.take().filter(is_same);
-        let mut draft = draft.unwrap_or_else(|| Draft { leader, last, file_bytes, bytes: Vec::new() });
+        let mut draft =
+            draft.unwrap_or_else(|| Draft { leader, last, file_bytes, bytes: Vec::new() });
         if offset == draft.bytes.len() as u64 {
             draft.bytes.extend_from_slice(&bytes);
         }
@@ -260,10 +290,16 @@ impl Snapshots {
         let header = file.split_to(length.saturating_add(RECORD_HEADER_BYTES).min(file.len()));
         let mut records = Records::default();
         records.add(&header);
-        let header = SnapshotHeader::decode(&records.take_record()?.ok_or(SnapshotFault::Damaged)?)?;
+        let header =
+            SnapshotHeader::decode(&records.take_record()?.ok_or(SnapshotFault::Damaged)?)?;
         if (header.cluster, header.last) != (self.cluster, last) {
             let (found_cluster, found) = (header.cluster, header.last);
-            return Err(SnapshotFault::Another { found_cluster, found, cluster: self.cluster, expected: last });
+            return Err(SnapshotFault::Another {
+                found_cluster,
+                found,
+                cluster: self.cluster,
+                expected: last,
+            });
         }
         Ok(Snapshot { last, hash: header.hash, members: header.members, state: file })
     }

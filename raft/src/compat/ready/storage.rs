@@ -1,4 +1,5 @@
-//! The data that a node persists, the receipts for it, and a storage in memory from which a node can be restarted.
+//! The data that a node persists, the receipts for it, and a storage in memory from which a node
+//! can be restarted.
 
 use std::sync::Arc;
 
@@ -12,8 +13,8 @@ use crate::types::{BootNumber, LogId, LogIndex, NodeId, Term};
 /// One change to persist. The content of a storage is the result of all changes in order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Write {
-    /// The first write of every boot: the settings and the number of starts. With it, a node can be restarted without
-    /// being configured again.
+    /// The first write of every boot: the settings and the number of starts. With it, a node can be
+    /// restarted without being configured again.
     Start {
         /// The settings.
         config: Box<Config>,
@@ -41,16 +42,18 @@ impl From<Persist> for Write {
     }
 }
 
-/// Data that become durable together. Persist them in this order, sync, then call [`Batch::persisted`]:
+/// Data that become durable together. Persist them in this order, sync, then call
+/// [`Batch::persisted`]:
 ///
 /// 1. the [writes](Batch::writes), in order;
 /// 2. the [snapshot](Batch::snapshot), which is rare;
 /// 3. the [log's head](Batch::log_head), which comes with it.
 ///
-/// A state machine must have taken over the snapshot to [restore](Batch::restore) by then, too. Committed entries come out again
-/// when the batch is confirmed.
+/// A state machine must have taken over the snapshot to [restore](Batch::restore) by then, too.
+/// Committed entries come out again when the batch is confirmed.
 ///
-/// If the data cannot be made durable, drop the node. Messages that depend on them are then never sent.
+/// If the data cannot be made durable, drop the node. Messages that depend on them are then never
+/// sent.
 #[derive(Debug)]
 #[must_use = "nothing that depends on it will ever be sent"]
 pub struct Batch {
@@ -95,15 +98,17 @@ impl Batch {
         self.content.snapshot.as_ref().map(|(snapshot, _)| &**snapshot)
     }
 
-    /// The last entry before the log's new beginning. It comes with a snapshot. Entries up to it are removed after the snapshot, or
-    /// after the sync. A log that ends before it begins anew there.
+    /// The last entry before the log's new beginning. It comes with a snapshot. Entries up to it
+    /// are removed after the snapshot, or after the sync. A log that ends before it begins anew
+    /// there.
     #[must_use]
     pub fn log_head(&self) -> Option<LogId> {
         self.content.snapshot.as_ref().map(|(_, head)| *head)
     }
 
-    /// A snapshot that takes the place of the state machine's whole state, because the log no longer has the entries that the
-    /// state machine lacks. It comes from a leader, or at a restart from the storage.
+    /// A snapshot that takes the place of the state machine's whole state, because the log no
+    /// longer has the entries that the state machine lacks. It comes from a leader, or at a restart
+    /// from the storage.
     #[must_use]
     pub fn restore(&self) -> Option<&Snapshot> {
         self.content.restore.as_deref()
@@ -112,7 +117,10 @@ impl Batch {
     /// The term and vote that it ends with, if it has any.
     #[must_use]
     pub fn hard_state(&self) -> Option<HardState> {
-        self.writes().iter().rev().find_map(|write| if let Write::HardState(state) = write { Some(*state) } else { None })
+        self.writes()
+            .iter()
+            .rev()
+            .find_map(|write| if let Write::HardState(state) = write { Some(*state) } else { None })
     }
 
     pub(super) fn into_parts(self) -> (Vec<Write>, Persisted) {
@@ -137,7 +145,8 @@ impl Persisted {
 
 /// A storage in memory, with the usual queries.
 ///
-/// A node is restarted from it. A caller with a disk uses another [`Storage`](super::Storage), or reads its writes back into this one.
+/// A node is restarted from it. A caller with a disk uses another [`Storage`](super::Storage), or
+/// reads its writes back into this one.
 #[derive(Clone, Debug, Default)]
 pub struct MemStorage {
     start: Option<(Config, BootNumber)>,
@@ -158,9 +167,9 @@ impl MemStorage {
         }
     }
 
-    /// Applies a snapshot, and removes the log's entries up to `head`. A log that ends before `head` begins anew there. So a caller
-    /// that reads its disk back begins with the snapshot. It continues with the entries after `head`, and leaves out earlier ones that
-    /// a crash has kept.
+    /// Applies a snapshot, and removes the log's entries up to `head`. A log that ends before
+    /// `head` begins anew there. So a caller that reads its disk back begins with the snapshot. It
+    /// continues with the entries after `head`, and leaves out earlier ones that a crash has kept.
     pub fn write_snapshot(&mut self, snapshot: impl Into<Arc<Snapshot>>, head: LogId) {
         self.snapshot = Some(snapshot.into());
         self.log.purge(head);
@@ -203,18 +212,25 @@ impl MemStorage {
         self.log.last().index
     }
 
-    /// The term of the entry at an index; 0 for index 0, `None` after the end. The last removed entry still has one.
+    /// The term of the entry at an index; 0 for index 0, `None` after the end. The last removed
+    /// entry still has one.
     #[must_use]
     pub fn term(&self, index: LogIndex) -> Option<Term> {
         self.log.term_at(index)
     }
 
-    /// The entries from `low` up to, but not including, `high`; `None` if not all of them are there.
+    /// The entries from `low` up to, but not including, `high`; `None` if not all of them are
+    /// there.
     #[must_use]
     pub fn entries(&self, low: LogIndex, high: LogIndex) -> Option<Vec<Entry>> {
         let entry = |index| {
-            let (id, payload) = (self.log.id_at(LogIndex(index))?, self.log.payload(LogIndex(index)));
-            if let View::Ready(payload) = payload { Some(Entry { id, payload: payload.clone() }) } else { None }
+            let (id, payload) =
+                (self.log.id_at(LogIndex(index))?, self.log.payload(LogIndex(index)));
+            if let View::Ready(payload) = payload {
+                Some(Entry { id, payload: payload.clone() })
+            } else {
+                None
+            }
         };
         (low.0..high.0).map(entry).collect()
     }

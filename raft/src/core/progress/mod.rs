@@ -10,20 +10,24 @@
 //!   +-- Rejected at the head of the log --> Snapshot ---- Appended ---> Replicate
 //! ```
 //!
-//! A restart of replication opens a new *session*. Rejections and gaps that are reported in older sessions are ignored,
-//! so that a broken pipeline restarts replication only once (the follower's side: [`super::role::Gap`]).
+//! A restart of replication opens a new *session*. Rejections and gaps that are reported in older
+//! sessions are ignored, so that a broken pipeline restarts replication only once (the follower's
+//! side: [`super::role::Gap`]).
 //!
-//! In a busy stream, one or two new entries wait for the next one, or until most of the earlier ones are acknowledged. They then
-//! share an append and its answer.
+//! In a busy stream, one or two new entries wait for the next one, or until most of the earlier
+//! ones are acknowledged. They then share an append and its answer.
 //!
-//! A heartbeat's answer may lack entries that were sent before it. They are lost, or they wait on a narrow link, and the heartbeat has
-//! overtaken them. So the leader does not repeat them. It sends a *check*: an append without entries, which travels after them. The
-//! follower rejects it only if they are lost.
+//! A heartbeat's answer may lack entries that were sent before it. They are lost, or they wait on a
+//! narrow link, and the heartbeat has overtaken them. So the leader does not repeat them. It sends
+//! a *check*: an append without entries, which travels after them. The follower rejects it only if
+//! they are lost.
 //!
-//! A follower's disk may lose entries that it has acknowledged. If a heartbeat's answer lacks such entries, the leader probes at
-//! `matched`. Only a rejection of that probe proves the loss, because a follower that has restarted may report less than it has.
+//! A follower's disk may lose entries that it has acknowledged. If a heartbeat's answer lacks such
+//! entries, the leader probes at `matched`. Only a rejection of that probe proves the loss, because
+//! a follower that has restarted may report less than it has.
 //!
-//! Not here: the limits on appends in flight ([`super::inflight`]). Read next: [`super::replication`].
+//! Not here: the limits on appends in flight ([`super::inflight`]). Read next:
+//! [`super::replication`].
 
 mod snapshot_transfer;
 
@@ -35,8 +39,8 @@ use crate::types::{LocalTime, LogIndex};
 /// The most entries that wait for company.
 const HELD_MAX: u64 = 2;
 
-/// Entries wait for company while so many times as many are in flight. Under a steady load, they then wait for less than this share of
-/// a round trip.
+/// Entries wait for company while so many times as many are in flight. Under a steady load, they
+/// then wait for less than this share of a round trip.
 const APPENDS_PER_ROUND_TRIP: u64 = 5;
 
 /// A follower's replication state. `matched < next` always.
@@ -46,19 +50,22 @@ pub struct Progress {
     pub matched: LogIndex,
     /// Index of the next entry to send.
     pub next: LogIndex,
-    /// Last index that an append of this leadership has covered. The follower can acknowledge no more.
+    /// Last index that an append of this leadership has covered. The follower can acknowledge no
+    /// more.
     pub covered: LogIndex,
     /// Number of the replication session.
     pub session: u32,
     /// Highest round that it acknowledged.
     pub round_acked: u64,
-    /// The time of that acknowledgement, or of the beginning of the leadership. Repeated answers do not change it.
+    /// The time of that acknowledgement, or of the beginning of the leadership. Repeated answers do
+    /// not change it.
     pub heard_at: LocalTime,
     /// The limits that delay this follower now: one holds appends back, the other cuts them short.
     pub bound: [Option<Limit>; 2],
     mode: Mode,
     checkpoint: Option<Checkpoint>,
-    /// The time of the latest check in this session, and whether it has asked for the last entry that was sent.
+    /// The time of the latest check in this session, and whether it has asked for the last entry
+    /// that was sent.
     checked: Option<(LocalTime, bool)>,
     /// The first session after the follower's latest loss of acknowledged entries.
     whole_since: Option<u32>,
@@ -66,8 +73,8 @@ pub struct Progress {
     lag: Option<u64>,
 }
 
-/// The oldest heartbeat that is not answered yet, and the progress when it left. An answer to it or to a later one shows whether
-/// everything that was sent before it has arrived.
+/// The oldest heartbeat that is not answered yet, and the progress when it left. An answer to it or
+/// to a later one shows whether everything that was sent before it has arrived.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Checkpoint {
     round: u64,
@@ -98,7 +105,8 @@ enum Mode {
 }
 
 impl Progress {
-    /// The progress of a follower about which nothing is known. `next` follows the end of the leader's log.
+    /// The progress of a follower about which nothing is known. `next` follows the end of the
+    /// leader's log.
     #[must_use]
     pub const fn new(next: LogIndex) -> Self {
         Self {
@@ -129,18 +137,22 @@ impl Progress {
     pub fn may_send(&self, last: LogIndex, room: Room) -> bool {
         match &self.mode {
             Mode::Probe { waiting } => waiting.is_none(),
-            Mode::Replicate { inflight } => self.is_due(last) && inflight.bound_by(room).is_none() && !inflight.fills_window(),
+            Mode::Replicate { inflight } => {
+                self.is_due(last) && inflight.bound_by(room).is_none() && !inflight.fills_window()
+            }
             Mode::Snapshot(_) => false,
         }
     }
 
     /// Returns whether enough entries wait for the next append of a stream.
     const fn is_due(&self, last: LogIndex) -> bool {
-        let (waiting, in_flight) = (last.next().0.saturating_sub(self.next.0), self.next.0 - self.matched.next().0);
+        let (waiting, in_flight) =
+            (last.next().0.saturating_sub(self.next.0), self.next.0 - self.matched.next().0);
         waiting > HELD_MAX || waiting > 0 && waiting * APPENDS_PER_ROUND_TRIP >= in_flight
     }
 
-    /// The appends of the stream that are in flight; `None` while the point of agreement is unknown.
+    /// The appends of the stream that are in flight; `None` while the point of agreement is
+    /// unknown.
     #[must_use]
     pub const fn inflight(&self) -> Option<&Inflight> {
         match &self.mode {
@@ -182,7 +194,8 @@ impl Progress {
         self.next = self.next.max(self.matched.next());
         match &mut self.mode {
             Mode::Probe { waiting } if agrees => {
-                // The answer to a heartbeat can overtake that to the probe. The probe's entries are then still in flight.
+                // The answer to a heartbeat can overtake that to the probe. The probe's entries are
+                // then still in flight.
                 let mut inflight = Inflight::default();
                 if let Some(probe) = waiting.take().filter(|probe| probe.end > matched) {
                     inflight.push(probe);
@@ -191,7 +204,8 @@ impl Progress {
                 self.mode = Mode::Replicate { inflight };
             }
             Mode::Snapshot(shipment) if matched >= shipment.last.index => {
-                (self.mode, self.lag) = (Mode::Replicate { inflight: Inflight::default() }, Some(u64::MAX));
+                (self.mode, self.lag) =
+                    (Mode::Replicate { inflight: Inflight::default() }, Some(u64::MAX));
             }
             Mode::Probe { .. } | Mode::Snapshot(_) => {}
             Mode::Replicate { inflight } => inflight.acknowledge(matched),
@@ -202,7 +216,9 @@ impl Progress {
     #[must_use]
     pub fn rejection_is_news(&self, prev: LogIndex) -> bool {
         match self.mode {
-            Mode::Probe { waiting } => prev == self.next.prev() || waiting.is_some_and(|probe| probe.end == prev),
+            Mode::Probe { waiting } => {
+                prev == self.next.prev() || waiting.is_some_and(|probe| probe.end == prev)
+            }
             Mode::Replicate { .. } => prev > self.matched && prev < self.next,
             Mode::Snapshot(_) => false,
         }
@@ -216,20 +232,23 @@ impl Progress {
         (self.checkpoint, self.checked) = (None, None);
     }
 
-    /// Forgets the acknowledgements of a follower that has lost entries, and returns the highest one. A new session must follow.
+    /// Forgets the acknowledgements of a follower that has lost entries, and returns the highest
+    /// one. A new session must follow.
     pub(super) fn forget_matched(&mut self) -> LogIndex {
         self.whole_since = Some(self.session.wrapping_add(1));
         std::mem::take(&mut self.matched)
     }
 
-    /// Returns whether an answer in a session may acknowledge entries that the follower has lost since.
+    /// Returns whether an answer in a session may acknowledge entries that the follower has lost
+    /// since.
     pub(super) fn precedes_loss(&self, session: u32) -> bool {
-        self.whole_since.is_some_and(|since| session.wrapping_sub(since) > self.session.wrapping_sub(since))
+        self.whole_since
+            .is_some_and(|since| session.wrapping_sub(since) > self.session.wrapping_sub(since))
     }
 
-    /// Notes that a heartbeat of this round was sent. If an earlier one is not answered yet, that one stays the
-    /// checkpoint. On a slow link or with many reads, answers take longer than the interval between rounds. The latest
-    /// heartbeat is then never the one that is answered.
+    /// Notes that a heartbeat of this round was sent. If an earlier one is not answered yet, that
+    /// one stays the checkpoint. On a slow link or with many reads, answers take longer than the
+    /// interval between rounds. The latest heartbeat is then never the one that is answered.
     pub const fn heartbeat_sent(&mut self, round: u64) {
         if self.checkpoint.is_none() {
             self.checkpoint = Some(Checkpoint { round, next: self.next, matched: self.matched });
@@ -241,9 +260,15 @@ impl Progress {
         self.checkpoint.take_if(|checkpoint| checkpoint.round == round);
     }
 
-    /// Notes the answer to a heartbeat. Returns the index that a check must ask for, if one is due. At most one is due in each
-    /// `interval_ns`, because reads cause hundreds of heartbeats.
-    pub(super) fn compare_tail(&mut self, round: u64, tail: LogIndex, now: LocalTime, interval_ns: u64) -> Option<LogIndex> {
+    /// Notes the answer to a heartbeat. Returns the index that a check must ask for, if one is due.
+    /// At most one is due in each `interval_ns`, because reads cause hundreds of heartbeats.
+    pub(super) fn compare_tail(
+        &mut self,
+        round: u64,
+        tail: LogIndex,
+        now: LocalTime,
+        interval_ns: u64,
+    ) -> Option<LogIndex> {
         let checkpoint = self.take_checkpoint(round)?;
         if tail < checkpoint.matched && self.inflight().is_some() {
             self.probe_behind(self.matched);
@@ -256,17 +281,20 @@ impl Progress {
         if self.checked.is_some_and(|(at, _)| at.is_within_ns(interval_ns, now)) {
             return None;
         }
-        // The last entry shows any loss. But if a rejection was lost, the follower repeats it only for the first one (`Gap`).
+        // The last entry shows any loss. But if a rejection was lost, the follower repeats it only
+        // for the first one (`Gap`).
         let asks_for_last = !matches!(self.checked, Some((_, true)));
         self.checked = Some((now, asks_for_last));
         Some(if asks_for_last { last } else { first })
     }
 
-    /// Notes the answer to a heartbeat that cannot have overtaken an append. True if appends were lost and replication restarts.
+    /// Notes the answer to a heartbeat that cannot have overtaken an append. True if appends were
+    /// lost and replication restarts.
     ///
     /// The core does not rely on that order, and sends a check first.
     pub fn heartbeat_answered(&mut self, round: u64, tail: LogIndex) -> bool {
-        let missing = self.take_checkpoint(round).and_then(|checkpoint| self.missing(checkpoint, tail));
+        let missing =
+            self.take_checkpoint(round).and_then(|checkpoint| self.missing(checkpoint, tail));
         match (missing, &mut self.mode) {
             (Some(Missing::Appends { .. }), Mode::Probe { waiting }) => *waiting = None,
             (Some(Missing::Appends { .. }), _) => self.probe_behind(tail),
@@ -282,12 +310,14 @@ impl Progress {
     fn missing(&mut self, checkpoint: Checkpoint, tail: LogIndex) -> Option<Missing> {
         match &mut self.mode {
             Mode::Snapshot(shipment) => shipment.heartbeat_answered().then_some(Missing::Parts),
-            // The answer to a probe that has arrived waits for the follower's disk. If it gets lost, a heartbeat replaces it.
+            // The answer to a probe that has arrived waits for the follower's disk. If it gets
+            // lost, a heartbeat replaces it.
             Mode::Probe { waiting } => waiting
                 .filter(|probe| tail < probe.end)
                 .map(|probe| Missing::Appends { first: self.next.prev(), last: probe.end }),
             Mode::Replicate { inflight } => {
-                let first = inflight.ends().find(|end| *end > tail).filter(|end| *end < checkpoint.next);
+                let first =
+                    inflight.ends().find(|end| *end > tail).filter(|end| *end < checkpoint.next);
                 inflight.set_congested(first.is_some());
                 first.map(|first| Missing::Appends { first, last: self.next.prev() })
             }
@@ -347,7 +377,12 @@ mod tests {
         for round in 0..WAITED_MAX {
             assert!(!progress.is_stuck());
             if let Some((last, offset)) = progress.take_wanted_part() {
-                assert!(progress.part_leaves(&SnapshotPart { last, offset, file_bytes: 20, bytes: vec![0; 9].into() }));
+                assert!(progress.part_leaves(&SnapshotPart {
+                    last,
+                    offset,
+                    file_bytes: 20,
+                    bytes: vec![0; 9].into()
+                }));
             }
             progress.heartbeat_sent(round.into());
             progress.heartbeat_answered(round.into(), LogIndex(0));
@@ -363,7 +398,12 @@ mod tests {
             progress.begin_repair(last);
             for round in 0..200 {
                 if let Some((_, offset)) = progress.take_wanted_part() {
-                    progress.part_leaves(&SnapshotPart { last, file_bytes: 999, offset, bytes: vec![0].into() });
+                    progress.part_leaves(&SnapshotPart {
+                        last,
+                        file_bytes: 999,
+                        offset,
+                        bytes: vec![0].into(),
+                    });
                 }
                 progress.heartbeat_sent(round);
                 if progress.heartbeat_answered(round, LogIndex(5)) {
@@ -402,7 +442,11 @@ mod tests {
         assert_eq!((progress.matched, progress.next), (LogIndex(3), LogIndex(5)));
         assert!(!progress.may_send(LogIndex(9), room(8)), "the probe still asks about 4");
         progress.appended(LogIndex(4));
-        assert_eq!((progress.matched, progress.next), (LogIndex(4), LogIndex(7)), "5 and 6 are under way");
+        assert_eq!(
+            (progress.matched, progress.next),
+            (LogIndex(4), LogIndex(7)),
+            "5 and 6 are under way"
+        );
         assert!(!progress.may_send(LogIndex(9), room(1)));
         progress.appended(LogIndex(6));
         assert!(progress.may_send(LogIndex(9), room(1)));
@@ -445,7 +489,9 @@ mod tests {
 
     #[test]
     fn a_rejection_is_news_only_for_entries_that_are_in_doubt() {
-        let news = |progress: &Progress| (0..12).filter(|prev| progress.rejection_is_news(LogIndex(*prev))).collect::<Vec<_>>();
+        let news = |progress: &Progress| {
+            (0..12).filter(|prev| progress.rejection_is_news(LogIndex(*prev))).collect::<Vec<_>>()
+        };
         assert_eq!(news(&Progress::new(LogIndex(5))), [4], "a probe asks about one entry");
         assert!(news(&feeding(300)).is_empty(), "a snapshot asks about none");
         let mut progress = replicating();
@@ -454,7 +500,8 @@ mod tests {
         assert_eq!(news(&progress), [6, 7, 8]);
     }
 
-    /// Takes the next part to read, and sends it. The file has 10 parts of 100 bytes. Returns its offset.
+    /// Takes the next part to read, and sends it. The file has 10 parts of 100 bytes. Returns its
+    /// offset.
     fn send_part(progress: &mut Progress) -> Option<u64> {
         let (last, offset) = progress.take_wanted_part()?;
         let bytes = vec![0; 100].into();
@@ -473,7 +520,11 @@ mod tests {
     fn as_many_parts_are_under_way_as_the_follower_has_room_for() {
         for (room_bytes, parts) in [(0, 1), (99, 1), (300, 3), (399, 3), (5_000, 10)] {
             let mut progress = feeding(room_bytes);
-            assert_eq!(std::iter::from_fn(|| send_part(&mut progress)).count(), parts, "{room_bytes} bytes");
+            assert_eq!(
+                std::iter::from_fn(|| send_part(&mut progress)).count(),
+                parts,
+                "{room_bytes} bytes"
+            );
             assert!(progress.part_arrived(100) && !progress.part_arrived(100));
             assert_eq!(send_part(&mut progress), (parts < 10).then_some(100 * parts as u64));
         }
@@ -502,7 +553,12 @@ mod tests {
         }
         let reading = progress.take_wanted_part().expect("there is room");
         assert!(progress.part_arrived(500));
-        let part = SnapshotPart { last: reading.0, file_bytes: 1_000, offset: reading.1, bytes: vec![0; 100].into() };
+        let part = SnapshotPart {
+            last: reading.0,
+            file_bytes: 1_000,
+            offset: reading.1,
+            bytes: vec![0; 100].into(),
+        };
         assert!(!progress.part_leaves(&part), "it is not wanted any more");
         assert_eq!(progress.take_wanted_part(), Some((reading.0, 500)));
     }
@@ -555,6 +611,9 @@ mod tests {
         arrived.sent(up_to(7));
         arrived.heartbeat_sent(3);
         arrived.sent(up_to(9));
-        assert!(!arrived.heartbeat_answered(3, LogIndex(7)), "what left behind the heartbeat may still travel");
+        assert!(
+            !arrived.heartbeat_answered(3, LogIndex(7)),
+            "what left behind the heartbeat may still travel"
+        );
     }
 }

@@ -1,6 +1,8 @@
-//! A snapshot on its way to one follower: the parts in flight, their losses, and the follower's catching up afterwards.
+//! A snapshot on its way to one follower: the parts in flight, their losses, and the follower's
+//! catching up afterwards.
 //!
-//! Not here: the messages of a transfer ([`crate::core::snapshots`]), and the stream of appends ([`super`]).
+//! Not here: the messages of a transfer ([`crate::core::snapshots`]), and the stream of appends
+//! ([`super`]).
 
 use super::{Mode, Progress};
 use crate::message::SnapshotPart;
@@ -18,18 +20,21 @@ pub(super) struct SnapshotTransfer {
     file_bytes: u64,
     /// The length of the longest part.
     part_bytes: u64,
-    /// The most bytes in flight, unless a single part is longer. The follower tells it. Older releases take one part at a time. It is
-    /// halved with each loss, because the link may have no room for so many parts.
+    /// The most bytes in flight, unless a single part is longer. The follower tells it. Older
+    /// releases take one part at a time. It is halved with each loss, because the link may have no
+    /// room for so many parts.
     room_bytes: u64,
     is_reading: bool,
     /// The number of heartbeats that were answered since the last news of a part.
     heartbeats: u32,
-    /// The number of answered heartbeats after which the parts in flight count as lost. It doubles with each loss, because a part
-    /// takes long on a slow link. For the same reason, it begins at twice the number that the part before has taken.
+    /// The number of answered heartbeats after which the parts in flight count as lost. It doubles
+    /// with each loss, because a part takes long on a slow link. For the same reason, it begins at
+    /// twice the number that the part before has taken.
     patience: u32,
     /// True if the follower has asked for a snapshot. The log may have all entries that it lacks.
     is_repair: bool,
-    /// The answers to heartbeats that may still come without a new request for this snapshot; 0 if the follower did not ask for it.
+    /// The answers to heartbeats that may still come without a new request for this snapshot; 0 if
+    /// the follower did not ask for it.
     asked_for: u32,
     /// The highest offset that the follower has reached.
     furthest: u64,
@@ -101,20 +106,21 @@ impl SnapshotTransfer {
 /// The first value of [`SnapshotTransfer::patience`], and the last.
 const TIMEOUT: (u32, u32) = (4, 1_024);
 
-/// The longest timeout that a slow part teaches. It may have been slow because of a fault that is over, and the next loss must be
-/// noticed.
+/// The longest timeout that a slow part teaches. It may have been slow because of a fault that is
+/// over, and the next loss must be noticed.
 const LEARNED_TIMEOUT_MAX: u32 = 128;
 
-/// A repair ends after so many losses without an advance, because the follower gets no entries meanwhile. It then asks again.
-/// [`SnapshotTransfer::patience`] reaches its last value before.
+/// A repair ends after so many losses without an advance, because the follower gets no entries
+/// meanwhile. It then asks again. [`SnapshotTransfer::patience`] reaches its last value before.
 const REPAIR_LOSSES_MAX: u32 = 10;
 
-/// A follower that begins anew so often without an advance cannot store the snapshot. The leader keeps no entries for it any more,
-/// and a repair ends. Losses do not count here, because a slow disk causes them too.
+/// A follower that begins anew so often without an advance cannot store the snapshot. The leader
+/// keeps no entries for it any more, and a repair ends. Losses do not count here, because a slow
+/// disk causes them too.
 const RESTARTS_MAX: u32 = 10;
 
-/// The same holds after so many heartbeats without an advance, which are minutes. A follower never begins anew if its disk hangs,
-/// or if it cannot store a snapshot of a single part.
+/// The same holds after so many heartbeats without an advance, which are minutes. A follower never
+/// begins anew if its disk hangs, or if it cannot store a snapshot of a single part.
 pub(super) const WAITED_MAX: u32 = 4 * TIMEOUT.1;
 
 impl Progress {
@@ -124,46 +130,66 @@ impl Progress {
         self.shipment().map(|(last, _)| last)
     }
 
-    /// The last entry of the snapshot that is on its way to the follower, and the bytes that have arrived.
+    /// The last entry of the snapshot that is on its way to the follower, and the bytes that have
+    /// arrived.
     #[must_use]
     pub const fn shipment(&self) -> Option<(LogId, u64)> {
-        if let Mode::Snapshot(shipment) = &self.mode { Some((shipment.last, shipment.offset)) } else { None }
+        if let Mode::Snapshot(shipment) = &self.mode {
+            Some((shipment.last, shipment.offset))
+        } else {
+            None
+        }
     }
 
     /// Begins to replicate to the follower a snapshot, in a new session.
     pub fn feed_snapshot(&mut self, last: LogId) {
-        let is_repair = matches!(self.mode, Mode::Snapshot(SnapshotTransfer { is_repair: true, .. }));
+        let is_repair =
+            matches!(self.mode, Mode::Snapshot(SnapshotTransfer { is_repair: true, .. }));
         self.probe_behind(last.index);
         self.covered = self.covered.max(last.index);
-        (self.mode, self.lag) = (Mode::Snapshot(SnapshotTransfer { is_repair, ..SnapshotTransfer::new(last) }), None);
+        (self.mode, self.lag) =
+            (Mode::Snapshot(SnapshotTransfer { is_repair, ..SnapshotTransfer::new(last) }), None);
     }
 
-    /// Begins to send a snapshot to a follower that asks for it, because it has lost its state or a payload.
+    /// Begins to send a snapshot to a follower that asks for it, because it has lost its state or a
+    /// payload.
     pub(in crate::core) fn begin_repair(&mut self, last: LogId) {
         self.feed_snapshot(last);
-        self.mode = Mode::Snapshot(SnapshotTransfer { is_repair: true, asked_for: TIMEOUT.0, ..SnapshotTransfer::new(last) });
+        self.mode = Mode::Snapshot(SnapshotTransfer {
+            is_repair: true,
+            asked_for: TIMEOUT.0,
+            ..SnapshotTransfer::new(last)
+        });
     }
 
     /// Notes that the follower still asks for the snapshot that repairs it.
     pub(in crate::core) const fn asks_again(&mut self) {
-        if let Mode::Snapshot(SnapshotTransfer { asked_for: asked_for @ 1.., .. }) = &mut self.mode {
+        if let Mode::Snapshot(SnapshotTransfer { asked_for: asked_for @ 1.., .. }) = &mut self.mode
+        {
             *asked_for = TIMEOUT.0;
         }
     }
 
-    /// Counts an answer to a heartbeat, and returns whether a repair continues. Such a follower has all entries that the snapshot
-    /// covers, so its answer would end the transfer. That is right once it asks no more, or the snapshot cannot be read.
+    /// Counts an answer to a heartbeat, and returns whether a repair continues. Such a follower has
+    /// all entries that the snapshot covers, so its answer would end the transfer. That is right
+    /// once it asks no more, or the snapshot cannot be read.
     #[inline]
     pub(in crate::core) const fn continues_repair(&mut self) -> bool {
-        let Mode::Snapshot(SnapshotTransfer { asked_for: asked_for @ 1.., .. }) = &mut self.mode else { return false };
+        let Mode::Snapshot(SnapshotTransfer { asked_for: asked_for @ 1.., .. }) = &mut self.mode
+        else {
+            return false;
+        };
         *asked_for -= 1;
         true
     }
 
-    /// Goes back to appends if a repair is over. The follower's answers do not end it if its log ends before the snapshot.
+    /// Goes back to appends if a repair is over. The follower's answers do not end it if its log
+    /// ends before the snapshot.
     #[inline]
     pub(in crate::core) fn end_repair_if_over(&mut self) {
-        if let Mode::Snapshot(SnapshotTransfer { last, is_repair: true, asked_for: 0, .. }) = self.mode {
+        if let Mode::Snapshot(SnapshotTransfer { last, is_repair: true, asked_for: 0, .. }) =
+            self.mode
+        {
             self.probe_behind(last.index);
         }
     }
@@ -173,12 +199,18 @@ impl Progress {
     pub const fn is_stuck(&self) -> bool {
         matches!(
             self.mode,
-            Mode::Snapshot(SnapshotTransfer { restarts: RESTARTS_MAX.., .. } | SnapshotTransfer { waited: WAITED_MAX.., .. })
+            Mode::Snapshot(
+                SnapshotTransfer { restarts: RESTARTS_MAX.., .. }
+                    | SnapshotTransfer { waited: WAITED_MAX.., .. }
+            )
         )
     }
 
     pub(in crate::core) const fn ignores_snapshot(&self) -> bool {
-        matches!(self.mode, Mode::Snapshot(SnapshotTransfer { furthest: 0, room_bytes: 0, losses: 2.., .. }))
+        matches!(
+            self.mode,
+            Mode::Snapshot(SnapshotTransfer { furthest: 0, room_bytes: 0, losses: 2.., .. })
+        )
     }
 
     /// Returns whether the follower has got a snapshot, and has gained on the log ever since.
@@ -187,8 +219,9 @@ impl Progress {
         self.lag.is_some()
     }
 
-    /// Notes a purge up to `through` in a log that ends at `last`. A follower that has just got a snapshot is furthest behind. It
-    /// would need one snapshot after the other if its entries were purged, so they stay as long as its lag shrinks.
+    /// Notes a purge up to `through` in a log that ends at `last`. A follower that has just got a
+    /// snapshot is furthest behind. It would need one snapshot after the other if its entries were
+    /// purged, so they stay as long as its lag shrinks.
     pub(in crate::core) fn compare_lag(&mut self, through: LogIndex, last: LogIndex) {
         let lag = last.0.saturating_sub(self.matched.0);
         self.lag = self.lag.filter(|before| lag < *before && self.matched < through).map(|_| lag);
@@ -211,7 +244,8 @@ impl Progress {
             && shipment.offset == 0
         {
             shipment.room_bytes = bytes;
-            // The first part has arrived. If it was sent again, the follower's disk was the cause, and no slow link.
+            // The first part has arrived. If it was sent again, the follower's disk was the cause,
+            // and no slow link.
             shipment.patience = (shipment.patience / 2).max(TIMEOUT.0);
         }
     }
@@ -219,7 +253,8 @@ impl Progress {
     /// Notes that a part was read. False if it is not the one that the follower needs now.
     pub fn part_leaves(&mut self, part: &SnapshotPart) -> bool {
         let Mode::Snapshot(shipment) = &mut self.mode else { return false };
-        let is_wanted = shipment.is_reading && (shipment.last, shipment.next) == (part.last, part.offset);
+        let is_wanted =
+            shipment.is_reading && (shipment.last, shipment.next) == (part.last, part.offset);
         if is_wanted {
             (shipment.next, shipment.file_bytes) = (part.end(), part.file_bytes);
             shipment.part_bytes = shipment.part_bytes.max(part.bytes.len() as u64);
@@ -238,7 +273,8 @@ impl Progress {
         if (shipment.offset..=shipment.next).contains(&offset) {
             (shipment.offset, shipment.heartbeats) = (offset, 0);
         } else {
-            // The follower was restarted, could not write a part, or has more parts from an earlier attempt.
+            // The follower was restarted, could not write a part, or has more parts from an earlier
+            // attempt.
             shipment.restarts = shipment.restarts.saturating_add(u32::from(offset == 0));
             if shipment.restarts >= RESTARTS_MAX {
                 shipment.asked_for = 0;
@@ -247,15 +283,21 @@ impl Progress {
         }
         shipment.patience = TIMEOUT.0;
         if offset > shipment.furthest {
-            shipment.patience = shipment.waited.saturating_mul(2).clamp(TIMEOUT.0, LEARNED_TIMEOUT_MAX);
-            (shipment.furthest, shipment.losses, shipment.restarts, shipment.waited) = (offset, 0, 0, 0);
+            shipment.patience =
+                shipment.waited.saturating_mul(2).clamp(TIMEOUT.0, LEARNED_TIMEOUT_MAX);
+            (shipment.furthest, shipment.losses, shipment.restarts, shipment.waited) =
+                (offset, 0, 0, 0);
         }
         true
     }
 
-    /// Returns whether a heartbeat that leaves now may show a loss. For a snapshot, only one in each interval does: its timeout is
-    /// counted in heartbeats, and reads cause hundreds more.
-    pub(in crate::core) const fn counts_heartbeat(&mut self, now: LocalTime, interval_ns: u64) -> bool {
+    /// Returns whether a heartbeat that leaves now may show a loss. For a snapshot, only one in
+    /// each interval does: its timeout is counted in heartbeats, and reads cause hundreds more.
+    pub(in crate::core) const fn counts_heartbeat(
+        &mut self,
+        now: LocalTime,
+        interval_ns: u64,
+    ) -> bool {
         let Mode::Snapshot(shipment) = &mut self.mode else { return true };
         let is_due = !shipment.counted_at.is_within_ns(interval_ns, now);
         if is_due {

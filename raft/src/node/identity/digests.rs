@@ -1,8 +1,9 @@
 //! Compares the state machines of the members now and then.
 //!
-//! A greeting names the last entry that its sender has applied, and the digest of the state there. A receiver that has not got
-//! so far keeps the sample until it applies that entry. One of two members is always behind or level, so neither needs a list
-//! of past digests, and an entry costs one comparison of indexes.
+//! A greeting names the last entry that its sender has applied, and the digest of the state there.
+//! A receiver that has not got so far keeps the sample until it applies that entry. One of two
+//! members is always behind or level, so neither needs a list of past digests, and an entry costs
+//! one comparison of indexes.
 
 use crate::observation::Observation;
 use crate::types::{LogIndex, NodeId};
@@ -47,19 +48,34 @@ impl Digests {
     }
 
     /// Takes the sample of another member.
-    pub(super) fn offer(&mut self, member: NodeId, (index, theirs): (LogIndex, u64), report: impl FnMut(Observation)) {
+    pub(super) fn offer(
+        &mut self,
+        member: NodeId,
+        (index, theirs): (LogIndex, u64),
+        report: impl FnMut(Observation),
+    ) {
         match self.last {
-            Some((last, ours)) if last == index && ours != theirs => self.note_difference(member, index, report),
+            Some((last, ours)) if last == index && ours != theirs => {
+                self.note_difference(member, index, report)
+            }
             Some((last, _)) if last >= index => {}
             // A member that is always far behind would never reach the newest sample.
             _ if self.samples.iter().any(|(.., from)| *from == member) => {}
-            _ => self.samples.insert(self.samples.partition_point(|(at, ..)| *at > index), (index, theirs, member)),
+            _ => self.samples.insert(
+                self.samples.partition_point(|(at, ..)| *at > index),
+                (index, theirs, member),
+            ),
         }
     }
 
     /// Raises the alarm, once for each member.
     #[cold]
-    pub(super) fn note_difference(&mut self, member: NodeId, index: LogIndex, mut report: impl FnMut(Observation)) {
+    pub(super) fn note_difference(
+        &mut self,
+        member: NodeId,
+        index: LogIndex,
+        mut report: impl FnMut(Observation),
+    ) {
         if !self.is_off && self.differing.iter().all(|(known, _)| *known != member) {
             self.differing.push((member, index));
             report(Observation::ReplicasDiffer { member, index });

@@ -1,9 +1,11 @@
-//! The two identity files of a folder. They are written in turns, so a torn write leaves the other one whole.
+//! The two identity files of a folder. They are written in turns, so a torn write leaves the other
+//! one whole.
 //!
-//! A start lists the folder, reads both files, and writes its own record. The node says nothing before that is durable, because
-//! the others would remember a start that the folder may forget.
-//! Both files are [read again](crate::store::rereads) until they are whole or known to be damaged. Their memory of the other
-//! members is all that keeps a restored folder from electing a leader without committed entries.
+//! A start lists the folder, reads both files, and writes its own record. The node says nothing
+//! before that is durable, because the others would remember a start that the folder may forget.
+//! Both files are [read again](crate::store::rereads) until they are whole or known to be damaged.
+//! Their memory of the other members is all that keeps a restored folder from electing a leader
+//! without committed entries.
 //! Not here: the content ([`super::record`]).
 
 use std::collections::VecDeque;
@@ -57,15 +59,26 @@ impl Files {
     }
 
     /// Begins to write the record, if it has changed and no write is in flight.
-    pub fn save(&mut self, now: LocalTime, record: &mut Record, store: &mut Wal, out: &mut impl Output) {
+    pub fn save(
+        &mut self,
+        now: LocalTime,
+        record: &mut Record,
+        store: &mut Wal,
+        out: &mut impl Output,
+    ) {
         if self.is_behind && self.in_flight.is_none() {
             record.batches = store.batches();
             let write = self.next_write(record);
-            self.in_flight = Some(Write { behind: store.in_flight(), op: store.start_background_op(write, out), began: now });
+            self.in_flight = Some(Write {
+                behind: store.in_flight(),
+                op: store.start_background_op(write, out),
+                began: now,
+            });
         }
     }
 
-    /// Lets the next write go to a damaged file. If one is in flight, it or its successor goes there anyway.
+    /// Lets the next write go to a damaged file. If one is in flight, it or its successor goes
+    /// there anyway.
     #[cfg(feature = "driver")]
     pub fn write_again(&mut self, file: &FileName) {
         self.is_behind = true;
@@ -83,8 +96,9 @@ impl Files {
         self.in_flight.is_some_and(|write| write.op == op)
     }
 
-    /// Handles the completion of the write. After a failure, the next write goes to the same file. Returns whether it shows that the
-    /// disk works for the log, whose present operation may have waited for it.
+    /// Handles the completion of the write. After a failure, the next write goes to the same file.
+    /// Returns whether it shows that the disk works for the log, whose present operation may have
+    /// waited for it.
     pub fn written(&mut self, now: LocalTime, is_ok: bool, store: &Wal) -> bool {
         let Some(Write { began, behind, .. }) = self.in_flight.take() else { return false };
         self.rests_until = began.plus_ns(now.0.saturating_sub(began.0).saturating_mul(SHARE));
@@ -144,8 +158,8 @@ impl Opening {
         self.in_flight.0 == op
     }
 
-    /// Handles the completion of the operation in flight, and starts the next one. Returns true when the record of this start is
-    /// durable. `make` makes that record.
+    /// Handles the completion of the operation in flight, and starts the next one. Returns true
+    /// when the record of this start is durable. `make` makes that record.
     pub(super) fn disk_done(
         &mut self,
         result: &Result<DiskReply, DiskError>,
@@ -153,19 +167,28 @@ impl Opening {
         store: &mut Wal,
         out: &mut impl Output,
     ) -> Result<bool, StoreError> {
-        let fail = |error| Err(StoreError::Disk { doing: "noting this start in the identity files", error });
+        let fail = |error| {
+            Err(StoreError::Disk { doing: "noting this start in the identity files", error })
+        };
         if let Some(error) = self.failed {
             return fail(error);
         }
 
         match (&self.in_flight.1, result) {
             (DiskOp::List, Ok(DiskReply::Files(files))) => self.listed(files),
-            (DiskOp::Read { file, .. }, _) => self.reads.push((usize::from(*file == name(1)), result.clone())),
+            (DiskOp::Read { file, .. }, _) => {
+                self.reads.push((usize::from(*file == name(1)), result.clone()))
+            }
             (_, Ok(_)) => {}
-            // The page cache may show a record that no sync will write. The next start must not rely on it.
+            // The page cache may show a record that no sync will write. The next start must not
+            // rely on it.
             (DiskOp::WriteSync { file, .. }, Err(error)) => {
                 self.failed = Some(*error);
-                self.rest.push_front(DiskOp::Write { file: file.clone(), offset: 0, bytes: Bytes::from_static(&[0]) });
+                self.rest.push_front(DiskOp::Write {
+                    file: file.clone(),
+                    offset: 0,
+                    bytes: Bytes::from_static(&[0]),
+                });
             }
             (_, Err(error)) => return fail(*error),
         }
@@ -186,14 +209,19 @@ impl Opening {
 
     fn listed(&mut self, files: &[(FileName, u64)]) {
         self.recovered.adopt_seed(files);
-        self.lengths = [0, 1].map(|which| files.iter().find(|(file, _)| *file == name(which)).map(|(_, len)| *len));
+        self.lengths = [0, 1]
+            .map(|which| files.iter().find(|(file, _)| *file == name(which)).map(|(_, len)| *len));
         self.plan_reads();
     }
 
     fn plan_reads(&mut self) {
         for which in 0..2 {
             if let Some(len) = self.lengths[which].filter(|len| *len > 0) {
-                self.rest.push_back(DiskOp::Read { file: name(which), offset: 0, len: len.min(FILE_BYTES_MAX) });
+                self.rest.push_back(DiskOp::Read {
+                    file: name(which),
+                    offset: 0,
+                    len: len.min(FILE_BYTES_MAX),
+                });
             }
         }
     }
@@ -211,12 +239,18 @@ impl Opening {
             return Ok(Some(found));
         }
 
-        // A file that fails in each round, while the disk reads the other one, has a bad sector. It counts like a torn write.
+        // A file that fails in each round, while the disk reads the other one, has a bad sector. It
+        // counts like a torn write.
         let failure = failure.filter(|_| found.record.is_none());
-        match self.rereads.judge(failure.map_or_else(|| BadRead::wrong(&all_bytes), BadRead::Failed)) {
+        match self
+            .rereads
+            .judge(failure.map_or_else(|| BadRead::wrong(&all_bytes), BadRead::Failed))
+        {
             None => Ok(None),
             Some(Condition::Damaged) => Ok(Some(found)),
-            Some(Condition::Unreadable(error)) => Err(StoreError::Disk { doing: "reading the identity files", error }),
+            Some(Condition::Unreadable(error)) => {
+                Err(StoreError::Disk { doing: "reading the identity files", error })
+            }
         }
     }
 
@@ -225,9 +259,12 @@ impl Opening {
             found.is_damaged = true;
             return;
         };
-        // The same write in both files means that the disk has mixed them up. Two folders mean that a start which found both
-        // damaged has replaced one. A record that may be newer is then gone.
-        let contradicts = |other: &Record| other.generation == record.generation || other.history.folder != record.history.folder;
+        // The same write in both files means that the disk has mixed them up. Two folders mean that
+        // a start which found both damaged has replaced one. A record that may be newer is then
+        // gone.
+        let contradicts = |other: &Record| {
+            other.generation == record.generation || other.history.folder != record.history.folder
+        };
         found.is_damaged |= found.record.as_ref().is_some_and(contradicts);
         if found.record.as_ref().is_none_or(|other| other.generation < record.generation) {
             self.files.older = 1 - which;
@@ -238,17 +275,21 @@ impl Opening {
     fn plan_write(&mut self, mut found: OnDisk, make: impl FnOnce(OnDisk, &Recovered) -> Record) {
         let is_incomplete = self.lengths.iter().any(|len| len.is_none_or(|len| len == 0));
         found.is_damaged |= is_incomplete && found.record.is_some();
-        // A file that could not be read may be readable at the next start, and must not win against this record then.
-        // If it stays unreadable, the other one must not yield the number of this start again.
+        // A file that could not be read may be readable at the next start, and must not win against
+        // this record then. If it stays unreadable, the other one must not yield the number of this
+        // start again.
         let writes_both = is_incomplete || found.is_damaged || found.record.is_none();
         if found.record.is_some() {
-            // A killed process may have left the newer file unsynced. A power loss during the next write could then tear both.
+            // A killed process may have left the newer file unsynced. A power loss during the next
+            // write could then tear both.
             self.rest.push_back(DiskOp::Sync { file: name(1 - self.files.older) });
         }
         let mut record = make(found, &self.recovered);
-        // A file gets content only when its name is durable. An empty one is made anew, because no later sync of the folder makes up
-        // for one that has failed.
-        for (which, len) in self.lengths.into_iter().enumerate().filter(|(_, len)| len.is_none_or(|len| len == 0)) {
+        // A file gets content only when its name is durable. An empty one is made anew, because no
+        // later sync of the folder makes up for one that has failed.
+        for (which, len) in
+            self.lengths.into_iter().enumerate().filter(|(_, len)| len.is_none_or(|len| len == 0))
+        {
             self.rest.extend(len.map(|_| DiskOp::Remove { file: name(which) }));
             self.rest.push_back(DiskOp::Create { file: name(which) });
         }

@@ -8,7 +8,8 @@
 //!     | -- tells, while it has news ----->|  answers only with an objection
 //! ```
 //!
-//! A lost greeting costs little: a node asks whenever it drops a message of a start that it has not judged.
+//! A lost greeting costs little: a node asks whenever it drops a message of a start that it has not
+//! judged.
 //! Not here: the judgement ([`super::verdict`], [`super::bootstrap`]).
 
 use super::bootstrap::Relation;
@@ -26,7 +27,8 @@ use crate::store::Output;
 use crate::store::wal::Wal;
 use crate::types::{BootNumber, Incarnation, LocalTime, LogId, LogIndex, NodeId, Peer, Term};
 
-/// A node that has never had a greeting asks a member so often. Then it concludes that its transport carries none.
+/// A node that has never had a greeting asks a member so often. Then it concludes that its
+/// transport carries none.
 const ASKED_IN_VAIN: u32 = 8;
 
 /// The identity of a running node, and its knowledge of the others.
@@ -39,13 +41,15 @@ pub(in crate::node) struct Identity {
     pub(super) contacts: Vec<Contact>,
     /// The time of the next news.
     due: LocalTime,
-    /// The index of the members by which the greetings were judged, and the term then. `None` asks for another look.
+    /// The index of the members by which the greetings were judged, and the term then. `None` asks
+    /// for another look.
     pub(super) judged_by: Option<(LogIndex, Term)>,
     /// The incarnation that this node has claimed last.
     claimed: Incarnation,
     /// True until it is reported that the settings name other first members than the folder.
     is_edited: bool,
-    /// True until a bootstrap that was taken over is durable. Entries of that cluster must not reach the disk before it.
+    /// True until a bootstrap that was taken over is durable. Entries of that cluster must not
+    /// reach the disk before it.
     pub(super) awaits_disk: bool,
 }
 
@@ -53,7 +57,8 @@ pub(in crate::node) struct Identity {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Contact {
     pub(super) node: NodeId,
-    /// Its last greeting that was not refused, the incarnation that it claimed, and the time of its first such claim.
+    /// Its last greeting that was not refused, the incarnation that it claimed, and the time of its
+    /// first such claim.
     pub(super) heard: Option<(Box<Greeting>, Incarnation, LocalTime)>,
     /// The start that is heard.
     admitted: Option<BootNumber>,
@@ -70,7 +75,17 @@ pub(super) struct Contact {
 impl Identity {
     pub(super) fn new(record: Record, files: Files, is_edited: bool) -> Self {
         let (counting, contacts, due, claimed) = Default::default();
-        Self { record, files, counting, contacts, due, judged_by: None, claimed, is_edited, awaits_disk: false }
+        Self {
+            record,
+            files,
+            counting,
+            contacts,
+            due,
+            judged_by: None,
+            claimed,
+            is_edited,
+            awaits_disk: false,
+        }
     }
 
     /// The tag of this start.
@@ -96,12 +111,19 @@ impl Identity {
 
     #[inline]
     pub(super) fn is_due(&self, now: LocalTime, core: &Core) -> bool {
-        now >= self.due || self.judged_by != Some((core.present_members().0, core.hard_state().term))
+        now >= self.due
+            || self.judged_by != Some((core.present_members().0, core.hard_state().term))
     }
 
-    /// Handles the completion of a write. A failed one is repeated with the next news. Returns whether it shows that the disk works
-    /// for the log.
-    pub(super) fn written(&mut self, now: LocalTime, is_ok: bool, store: &mut Wal, out: &mut impl Output) -> bool {
+    /// Handles the completion of a write. A failed one is repeated with the next news. Returns
+    /// whether it shows that the disk works for the log.
+    pub(super) fn written(
+        &mut self,
+        now: LocalTime,
+        is_ok: bool,
+        store: &mut Wal,
+        out: &mut impl Output,
+    ) -> bool {
         let works = self.files.written(now, is_ok, store);
         if self.awaits_disk && self.files.is_saved() {
             (self.awaits_disk, self.due) = (false, LocalTime(0));
@@ -117,15 +139,20 @@ impl Identity {
     }
 
     fn contact(&mut self, node: NodeId) -> &mut Contact {
-        let at = self.contacts.iter().position(|contact| contact.node == node).unwrap_or_else(|| {
-            self.contacts.push(Contact { node, ..Contact::default() });
-            self.contacts.len() - 1
-        });
+        let at =
+            self.contacts.iter().position(|contact| contact.node == node).unwrap_or_else(|| {
+                self.contacts.push(Contact { node, ..Contact::default() });
+                self.contacts.len() - 1
+            });
         &mut self.contacts[at]
     }
 
-    /// Follows the log, and sends the news if they are due. Returns a member whose renewal this leader should repeat.
-    pub(super) fn refresh<S: StateMachine>(&mut self, context: &mut Context<'_, S>) -> Option<NodeId> {
+    /// Follows the log, and sends the news if they are due. Returns a member whose renewal this
+    /// leader should repeat.
+    pub(super) fn refresh<S: StateMachine>(
+        &mut self,
+        context: &mut Context<'_, S>,
+    ) -> Option<NodeId> {
         let mut is_due = context.now >= self.due;
         if std::mem::take(&mut self.is_edited) && context.core.present_members().0 == LogIndex(0) {
             context.sink.out.observe(Observation::FirstMembersKept);
@@ -139,11 +166,16 @@ impl Identity {
         for at in 0..self.contacts.len() {
             if let Some((greeting, claimed, _)) = self.contacts[at].heard.clone() {
                 // A refused node hears the objection when it greets again.
-                _ = self.judge(Peer { node: self.contacts[at].node, incarnation: claimed }, &greeting, context);
+                _ = self.judge(
+                    Peer { node: self.contacts[at].node, incarnation: claimed },
+                    &greeting,
+                    context,
+                );
             }
         }
         let is_settled = !matches!(self.record.bootstrap, Bootstrap::Proposed(_));
-        self.judged_by = is_settled.then(|| (context.core.present_members().0, context.core.hard_state().term));
+        self.judged_by =
+            is_settled.then(|| (context.core.present_members().0, context.core.hard_state().term));
         if !is_due {
             return None;
         }
@@ -179,7 +211,8 @@ impl Identity {
         self.greet(member, Purpose::Asks, None, context);
     }
 
-    /// Sends a greeting. Its opinion is about the start that was heard last, unless it is an `objection` to another one.
+    /// Sends a greeting. Its opinion is about the start that was heard last, unless it is an
+    /// `objection` to another one.
     fn greet<S: StateMachine>(
         &mut self,
         member: NodeId,
@@ -198,34 +231,64 @@ impl Identity {
             committed: known
                 .filter(|known| known.start.tag == start)
                 .map_or_else(LogId::default, |known| known.position.committed),
-            differs_at: context.digests.differing().iter().find(|(node, _)| *node == member).map_or(LogIndex(0), |(_, at)| *at),
+            differs_at: context
+                .digests
+                .differing()
+                .iter()
+                .find(|(node, _)| *node == member)
+                .map_or(LogIndex(0), |(_, at)| *at),
         });
         let (history, bootstrap) = (self.record.history.clone(), self.record.bootstrap.clone());
         let envelope = Envelope {
             cluster: context.config.cluster,
-            from: Peer { node: context.config.me.node, incarnation: context.core.own_incarnation() },
+            from: Peer {
+                node: context.config.me.node,
+                incarnation: context.core.own_incarnation(),
+            },
             to: Peer { node: member, incarnation: context.core.membership().incarnation(member) },
             boot: self.tag(),
             ..Envelope::default()
         };
-        let body = Body::Greeting { greeting: Box::new(Greeting { purpose, history, position, bootstrap, applied, opinion }) };
+        let body = Body::Greeting {
+            greeting: Box::new(Greeting {
+                purpose,
+                history,
+                position,
+                bootstrap,
+                applied,
+                opinion,
+            }),
+        };
         context.sink.out.push(Effect::Send { to: member, message: Message { envelope, body } });
     }
 
-    /// Takes a greeting, or a message of a start that does not count in full. Returns whether the message is for the core.
-    pub(super) fn examine<S: StateMachine>(&mut self, from: NodeId, message: &Message, context: &mut Context<'_, S>) -> bool {
+    /// Takes a greeting, or a message of a start that does not count in full. Returns whether the
+    /// message is for the core.
+    pub(super) fn examine<S: StateMachine>(
+        &mut self,
+        from: NodeId,
+        message: &Message,
+        context: &mut Context<'_, S>,
+    ) -> bool {
         let (Message { envelope, body }, me) = (message, context.config.me.node);
-        if envelope.cluster != context.config.cluster || envelope.to.node != me || envelope.from.node != from || from == me {
+        if envelope.cluster != context.config.cluster
+            || envelope.to.node != me
+            || envelope.from.node != from
+            || from == me
+        {
             return true; // The core refuses it, and says why.
         }
         if let Body::Greeting { greeting } = body {
             self.on_greeting(envelope.from, greeting, context);
             return false;
         }
-        let (tag, has_met_anybody) =
-            (envelope.boot, !self.record.known.is_empty() || self.contacts.iter().any(|met| met.heard.is_some()));
+        let (tag, has_met_anybody) = (
+            envelope.boot,
+            !self.record.known.is_empty() || self.contacts.iter().any(|met| met.heard.is_some()),
+        );
         if tag == self.tag() {
-            return true; // A stand-in for a member, as in a test, answers with the envelope that it got.
+            // A stand-in for a member, as in a test, answers with the envelope that it got.
+            return true;
         }
         let greets = is_tag(tag) && !context.older.contains(&from);
         let contact = self.contact(from);
@@ -236,36 +299,54 @@ impl Identity {
             return true;
         }
         if contact.admitted == Some(tag) {
-            let vouches = matches!(body.claim(envelope), Claim::Sent(_) | Claim::AskedForVote { .. });
+            let vouches =
+                matches!(body.claim(envelope), Claim::Sent(_) | Claim::AskedForVote { .. });
             if vouches {
                 context.sink.out.observe(Observation::Refused { reason: Refusal::UnknownSender });
             }
             return !vouches;
         }
-        if contact.asked.is_none_or(|(at, _)| !at.is_within_ns(context.config.timing.heartbeat_interval_ns, context.now)) {
+        if contact.asked.is_none_or(|(at, _)| {
+            !at.is_within_ns(context.config.timing.heartbeat_interval_ns, context.now)
+        }) {
             contact.asked = Some((context.now, asked.saturating_add(1)));
             self.ask(from, context);
         }
         false
     }
 
-    fn on_greeting<S: StateMachine>(&mut self, from: Peer, greeting: &Greeting, context: &mut Context<'_, S>) {
+    fn on_greeting<S: StateMachine>(
+        &mut self,
+        from: Peer,
+        greeting: &Greeting,
+        context: &mut Context<'_, S>,
+    ) {
         let (node, tag) = (from.node, greeting.history.present().tag);
         let before = self.record.known(node).map(|known| known.start);
         let is_genuine = match self.judge(from, greeting, context) {
             Ok(is_genuine) => is_genuine,
             // Two nodes that refuse each other would never stop saying so.
             Err(_) if greeting.opinion.is_some_and(|opinion| opinion.objection.is_some()) => return,
-            Err(objection) => return self.greet(node, Purpose::Answers, Some((tag, objection)), context),
+            Err(objection) => {
+                return self.greet(node, Purpose::Answers, Some((tag, objection)), context);
+            }
         };
         if before != self.record.known(node).map(|known| known.start) {
             self.save(context);
         }
         let opinion = greeting.opinion.filter(|opinion| opinion.start == self.tag());
         let contact = self.contact(node);
-        let is_new = contact.heard.as_ref().is_none_or(|(heard, ..)| heard.history.present().tag != tag);
-        let since = contact.heard.as_ref().filter(|(_, claimed, _)| !is_new && *claimed == from.incarnation);
-        contact.heard = Some((Box::new(greeting.clone()), from.incarnation, since.map_or(context.now, |(.., since)| *since)));
+        let is_new =
+            contact.heard.as_ref().is_none_or(|(heard, ..)| heard.history.present().tag != tag);
+        let since = contact
+            .heard
+            .as_ref()
+            .filter(|(_, claimed, _)| !is_new && *claimed == from.incarnation);
+        contact.heard = Some((
+            Box::new(greeting.clone()),
+            from.incarnation,
+            since.map_or(context.now, |(.., since)| *since),
+        ));
         contact.has_answered |= greeting.purpose == Purpose::Answers && opinion.is_some();
         if is_new {
             context.digests.forget(node);
@@ -279,7 +360,8 @@ impl Identity {
         }
     }
 
-    /// Draws the conclusions from a greeting of a node that is what it says. No other node's word counts.
+    /// Draws the conclusions from a greeting of a node that is what it says. No other node's word
+    /// counts.
     fn take_news<S: StateMachine>(
         &mut self,
         from: NodeId,
@@ -289,7 +371,9 @@ impl Identity {
     ) {
         let Context { core, digests, sink, .. } = context;
         if let Some(Opinion { objection, committed, differs_at, .. }) = opinion {
-            if let Some(objection) = objection.filter(|objection| *objection != Objection::OtherFounding) {
+            if let Some(objection) =
+                objection.filter(|objection| *objection != Objection::OtherFounding)
+            {
                 (self.record.refused, self.files.is_behind) = (Some(objection), true);
                 return;
             }
@@ -307,7 +391,8 @@ impl Identity {
         }
     }
 
-    /// Decides whether a start is heard, and remembers it. Returns false while the two nodes do not agree on a bootstrap.
+    /// Decides whether a start is heard, and remembers it. Returns false while the two nodes do not
+    /// agree on a bootstrap.
     ///
     /// # Errors
     /// The objection to the start.
@@ -319,7 +404,8 @@ impl Identity {
     ) -> Result<bool, Objection> {
         let (node, tag) = (from.node, greeting.history.present().tag);
         let me = Peer { node: context.config.me.node, incarnation: context.core.own_incarnation() };
-        let relation = bootstrap::compare((me, &self.record.bootstrap), (from, &greeting.bootstrap));
+        let relation =
+            bootstrap::compare((me, &self.record.bootstrap), (from, &greeting.bootstrap));
         let members = context.core.membership();
         let present = members.contains(node).then(|| members.incarnation(node));
         let incarnation_at = |index| context.core.members_at(index).incarnation(node);
@@ -330,19 +416,35 @@ impl Identity {
             Relation::Same | Relation::Learns(_) => {
                 let known = self.record.known(node);
                 #[cfg(feature = "mutants")]
-                let mistaken = known.and_then(|known| verdict::mistaken(context.config.bug, known, &greeting.history));
+                let mistaken = known.and_then(|known| {
+                    verdict::mistaken(context.config.bug, known, &greeting.history)
+                });
                 #[cfg(feature = "mutants")]
                 let known = mistaken.as_ref().or(known);
-                let stored = known.map_or(committed, |known| incarnation_at(known.position.committed.index));
-                verdict::judge((node, from.incarnation), greeting, known, Standing { present, committed, stored })
+                let stored =
+                    known.map_or(committed, |known| incarnation_at(known.position.committed.index));
+                verdict::judge(
+                    (node, from.incarnation),
+                    greeting,
+                    known,
+                    Standing { present, committed, stored },
+                )
             }
         };
-        mutant!(context.config, EmptiedFolderAccepted | OlderCopyAccepted, verdict = verdict.overlooked_by(context.config.bug));
+        mutant!(
+            context.config,
+            EmptiedFolderAccepted | OlderCopyAccepted,
+            verdict = verdict.overlooked_by(context.config.bug)
+        );
         if let Verdict::Refused(objection) = verdict {
             let contact = self.contact(node);
-            let is_earlier = |heard: &Greeting| heard.history.starts.iter().rev().skip(1).any(|start| start.tag == tag);
-            // A late greeting of an earlier start is no news for an operator. If that start still runs, it says why it halts.
-            if !contact.heard.as_ref().is_some_and(|(heard, ..)| is_earlier(heard)) && contact.reported.replace(tag) != Some(tag)
+            let is_earlier = |heard: &Greeting| {
+                heard.history.starts.iter().rev().skip(1).any(|start| start.tag == tag)
+            };
+            // A late greeting of an earlier start is no news for an operator. If that start still
+            // runs, it says why it halts.
+            if !contact.heard.as_ref().is_some_and(|(heard, ..)| is_earlier(heard))
+                && contact.reported.replace(tag) != Some(tag)
             {
                 context.sink.out.observe(Observation::MemberRefused { member: node, objection });
             }
@@ -360,7 +462,8 @@ impl Identity {
         Ok(true)
     }
 
-    /// Hears a start of a node from now on, or none. The flag says whether its votes and acknowledgements count.
+    /// Hears a start of a node from now on, or none. The flag says whether its votes and
+    /// acknowledgements count.
     pub(super) fn admit<S: StateMachine>(
         &mut self,
         node: NodeId,
@@ -379,6 +482,7 @@ impl Identity {
 /// The progress of this node's folder.
 fn position<S: StateMachine>(context: &Context<'_, S>) -> Position {
     let core = &*context.core;
-    let committed = core.log().id_at(core.commit_index().min(core.durable_log().index)).unwrap_or_default();
+    let committed =
+        core.log().id_at(core.commit_index().min(core.durable_log().index)).unwrap_or_default();
     Position { batches: context.sink.store.batches(), committed }
 }

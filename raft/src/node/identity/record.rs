@@ -1,4 +1,5 @@
-//! The content of the identity files: the history of this folder, its bootstrap, and its memory of the other members.
+//! The content of the identity files: the history of this folder, its bootstrap, and its memory of
+//! the other members.
 //!
 //! ```text
 //!  0  8  magic "SQUALLID"
@@ -26,10 +27,12 @@ use crate::types::{BootNumber, ClusterId, Incarnation, LogId, LogIndex, NodeId, 
 
 const MAGIC: &[u8; 8] = b"SQUALLID";
 
-/// A file's length is a multiple of this, so that it seldom grows. A full disk can then still be written.
+/// A file's length is a multiple of this, so that it seldom grows. A full disk can then still be
+/// written.
 const ROUNDED_BYTES: usize = 1_024;
 
-/// The bit that is set in each tag. Older releases put the number of their boot in its place, which never gets so high.
+/// The bit that is set in each tag. Older releases put the number of their boot in its place, which
+/// never gets so high.
 const TAGGED: u32 = 1 << 31;
 
 /// Returns whether the `boot` of an envelope is the tag of a start. Its sender then greets.
@@ -80,27 +83,49 @@ pub(super) struct OnDisk {
 
 impl Record {
     /// The record of a start: the one that was found with one more start, or a new one.
-    pub fn of_start(found: OnDisk, config: &Config, boot: Boot, log: &LogView, batches: u64) -> Self {
+    pub fn of_start(
+        found: OnDisk,
+        config: &Config,
+        boot: Boot,
+        log: &LogView,
+        batches: u64,
+    ) -> Self {
         let owner = Owner { cluster: config.cluster, me: config.me };
         let generation = found.record.as_ref().map_or(0, |record| record.generation);
         let is_empty = log.last().index == LogIndex(0);
         // The files may have outlived their log. The new log is then another folder.
-        let is_of_this_log = |record: &Record| record.owner == owner && (batches > 0 || record.batches <= 1);
+        let is_of_this_log =
+            |record: &Record| record.owner == owner && (batches > 0 || record.batches <= 1);
         let mut random = Digest::new(boot.entropy);
         random.pair(boot.now.0, boot.number.0.into());
         let mut record = found.record.filter(is_of_this_log).unwrap_or_else(|| {
             let adopted_at = (batches > 0 || found.is_damaged).then_some(batches);
-            let (history, first) =
-                (History { folder: random.value(), adopted_at, starts: Vec::new() }, config.membership.clone());
-            // Settings may have been edited since the members changed, so only those of an unchanged cluster tell its bootstrap.
-            let changes = |(_, payload): (_, View<&Payload>)| matches!(payload, View::Ready(Payload::Configuration(_)));
-            let has_changed = log.head().index > LogIndex(0) || log.has_lost_members() || log.iter().any(changes);
+            let (history, first) = (
+                History { folder: random.value(), adopted_at, starts: Vec::new() },
+                config.membership.clone(),
+            );
+            // Settings may have been edited since the members changed, so only those of an
+            // unchanged cluster tell its bootstrap.
+            let changes = |(_, payload): (_, View<&Payload>)| {
+                matches!(payload, View::Ready(Payload::Configuration(_)))
+            };
+            let has_changed =
+                log.head().index > LogIndex(0) || log.has_lost_members() || log.iter().any(changes);
             let bootstrap = if has_changed {
                 Bootstrap::Unknown { members: first.clone(), first: first.clone() }
             } else {
                 Bootstrap::Proposed(first.clone())
             };
-            Self { generation, owner, history, batches, first, bootstrap, refused: None, known: Vec::new() }
+            Self {
+                generation,
+                owner,
+                history,
+                batches,
+                first,
+                bootstrap,
+                refused: None,
+                known: Vec::new(),
+            }
         });
         if matches!(record.bootstrap, Bootstrap::Proposed(_)) {
             if is_empty {
@@ -109,20 +134,28 @@ impl Record {
             record.bootstrap = match (is_empty, record.first.contains(config.me.node)) {
                 (true, _) => Bootstrap::Proposed(record.first.clone()),
                 (false, true) => Bootstrap::Bootstrapped(record.first.clone()),
-                (false, false) => Bootstrap::Unknown { members: record.first.clone(), first: record.first.clone() },
+                (false, false) => Bootstrap::Unknown {
+                    members: record.first.clone(),
+                    first: record.first.clone(),
+                },
             };
         }
         mutant!(config, FirstMembersFromSettings, record.first = config.membership.clone());
         let starts = &mut record.history.starts;
         let mut number = starts.last().map_or(1, |start| start.number.saturating_add(1));
         if found.is_damaged && !starts.is_empty() {
-            // The damaged file may have known of later starts. Without a history, the others judge by the batches alone.
+            // The damaged file may have known of later starts. Without a history, the others judge
+            // by the batches alone.
             starts.clear();
             number = number.saturating_add(STARTS_KEPT as u64);
         }
         random.u64(number);
         let [a, b, c, d, ..] = random.value().to_le_bytes();
-        starts.push(Start { number, tag: BootNumber(u32::from_le_bytes([a, b, c, d]) | TAGGED), batches });
+        starts.push(Start {
+            number,
+            tag: BootNumber(u32::from_le_bytes([a, b, c, d]) | TAGGED),
+            batches,
+        });
         starts.drain(..starts.len().saturating_sub(STARTS_KEPT));
         record.batches = batches;
         record
@@ -147,19 +180,31 @@ impl Record {
     pub fn encode(&self) -> Bytes {
         let mut to = Writer::default();
         let Owner { cluster, me } = self.owner;
-        to.number(self.generation).number(cluster.0).number(me.node.0).number(me.incarnation.0.into());
+        to.number(self.generation)
+            .number(cluster.0)
+            .number(me.node.0)
+            .number(me.incarnation.0.into());
         self.history.write(&mut to);
         to.number(self.batches).members(&self.first);
         self.bootstrap.write(&mut to);
         to.number(Objection::number(self.refused));
-        to.list(&self.known, |to, Known { node, incarnation, since, folder, start, position, is_renewed }| {
-            to.number(node.0).number(incarnation.0.into()).number(since.0.into()).number(*folder);
-            position.write(to.number(start.number).number(start.tag.0.into()).number(start.batches));
-            to.number((*is_renewed).into());
-        });
+        to.list(
+            &self.known,
+            |to, Known { node, incarnation, since, folder, start, position, is_renewed }| {
+                to.number(node.0)
+                    .number(incarnation.0.into())
+                    .number(since.0.into())
+                    .number(*folder);
+                position.write(
+                    to.number(start.number).number(start.tag.0.into()).number(start.batches),
+                );
+                to.number((*is_renewed).into());
+            },
+        );
         let fields = to.into_bytes();
         let len = u32::try_from(fields.len()).expect("a cluster has far fewer members");
-        let mut bytes = [&MAGIC[..], &crc32c(&fields).to_le_bytes(), &len.to_le_bytes(), &fields].concat();
+        let mut bytes =
+            [&MAGIC[..], &crc32c(&fields).to_le_bytes(), &len.to_le_bytes(), &fields].concat();
         bytes.resize(bytes.len().next_multiple_of(ROUNDED_BYTES), 0);
         bytes.into()
     }
@@ -176,7 +221,10 @@ impl Record {
         let (generation, cluster) = (from.number()?, ClusterId(from.number()?));
         Some(Self {
             generation,
-            owner: Owner { cluster, me: Peer { node: NodeId(from.number()?), incarnation: from.incarnation()? } },
+            owner: Owner {
+                cluster,
+                me: Peer { node: NodeId(from.number()?), incarnation: from.incarnation()? },
+            },
             history: History::read(from)?,
             batches: from.number()?,
             first: from.members()?,
@@ -188,7 +236,11 @@ impl Record {
                     incarnation: from.incarnation()?,
                     since: from.incarnation()?,
                     folder: from.number()?,
-                    start: Start { number: from.number()?, tag: from.tag()?, batches: from.number()? },
+                    start: Start {
+                        number: from.number()?,
+                        tag: from.tag()?,
+                        batches: from.number()?,
+                    },
                     position: Position::read(from)?,
                     is_renewed: from.number()? != 0,
                 })
@@ -197,12 +249,15 @@ impl Record {
     }
 }
 
-/// The position of a member's present incarnation by the identity files of another one: the batches of its log, and its last
-/// committed entry. A simulator tells by it which losses that one can notice.
+/// The position of a member's present incarnation by the identity files of another one: the batches
+/// of its log, and its last committed entry. A simulator tells by it which losses that one can
+/// notice.
 #[doc(hidden)]
 #[must_use]
 pub fn remembered(files: &[Bytes], member: Peer) -> Option<(u64, LogId)> {
     let record = files.iter().filter_map(Record::decode).max_by_key(|record| record.generation)?;
-    let known = record.known(member.node).filter(|known| known.incarnation >= member.incarnation && !known.is_renewed)?;
+    let known = record
+        .known(member.node)
+        .filter(|known| known.incarnation >= member.incarnation && !known.is_renewed)?;
     Some((known.position.batches, known.position.committed))
 }

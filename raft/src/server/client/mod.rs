@@ -1,8 +1,9 @@
 //! A client's connection to one server. Requests go out, and answers come back in any order.
 //!
-//! It connects when it is created. When the connection breaks or the server falls silent, it connects again, with growing
-//! pauses. A request without an answer was either never sent, or its effect is unknown ([`Unanswered`]). The caller
-//! decides which member to ask next, and whether to repeat a request under the same session and sequence number.
+//! It connects when it is created. When the connection breaks or the server falls silent, it
+//! connects again, with growing pauses. A request without an answer was either never sent, or its
+//! effect is unknown ([`Unanswered`]). The caller decides which member to ask next, and whether to
+//! repeat a request under the same session and sequence number.
 //!
 //! Not here: the detection of a dead server (`pulse`). The other end: `requests/connection.rs`.
 
@@ -37,10 +38,12 @@ use crate::types::{BootNumber, ClusterId, NodeId};
 /// Additional time for each KiB of a write: a rate of one megabyte per second.
 const WRITE_NS_PER_KIB: u64 = 1_000_000;
 
-/// The connections that are made through a load balancer to reach one member: at first, and while that member is missing.
+/// The connections that are made through a load balancer to reach one member: at first, and while
+/// that member is missing.
 const BALANCER_TRIES: (usize, usize) = (48, 6);
 
-/// The pauses between dials grow so many times longer if the server is full, because each dial costs it a handshake.
+/// The pauses between dials grow so many times longer if the server is full, because each dial
+/// costs it a handshake.
 const FULL_REDIAL_FACTOR: u64 = 8;
 
 /// The connection broke, or there was none. It is unknown whether the request had an effect.
@@ -60,7 +63,8 @@ pub enum Unanswered {
     Unknown,
 }
 
-/// The target of a client's connection, and its limits. The times that a caller passes here do not grow with the election timeout.
+/// The target of a client's connection, and its limits. The times that a caller passes here do not
+/// grow with the election timeout.
 #[derive(Clone, Debug)]
 pub struct Options {
     /// The cluster that must answer.
@@ -71,17 +75,18 @@ pub struct Options {
     pub address: String,
     /// Sizes of frames.
     pub codec: codec::Limits,
-    /// Requests that may wait for an answer. Further ones wait until one of these has ended. Default 256.
+    /// Requests that may wait for an answer. Further ones wait until one of these has ended.
+    /// Default 256.
     pub requests_max: usize,
-    /// Time limit for each of these: the lookup of the name, connecting to an address, the handshake there, and a write.
-    /// A write has a millisecond more for each KiB. Default 1 s.
+    /// Time limit for each of these: the lookup of the name, connecting to an address, the
+    /// handshake there, and a write. A write has a millisecond more for each KiB. Default 1 s.
     pub patience_ns: u64,
     /// Something is sent at least this often. Default 10 s.
     pub keepalive_ns: u64,
     /// Pause after the first failed dial, and the longest one. Default 10 ms and 1 s.
     pub redial_ns: (u64, u64),
-    /// A server that has not answered a ping for so long is disconnected, and its open requests are lost. Servers of
-    /// release 0.1.0 do not answer pings and may be silent for ever. Default 3 s.
+    /// A server that has not answered a ping for so long is disconnected, and its open requests are
+    /// lost. Servers of release 0.1.0 do not answer pings and may be silent for ever. Default 3 s.
     pub silence_ns: u64,
 }
 
@@ -116,7 +121,8 @@ pub struct Client<E: Env> {
     task: Mutex<E::Task>,
 }
 
-/// A request that is not sent yet. The connection takes it to send it, and a caller that gives up takes it back.
+/// A request that is not sent yet. The connection takes it to send it, and a caller that gives up
+/// takes it back.
 type Offer = Arc<Mutex<Option<Request>>>;
 
 struct Question {
@@ -179,8 +185,8 @@ impl<E: Env> Client<E> {
         self.ask_or_wait(request, patience_ns, &mut None).await
     }
 
-    /// Like [`Self::ask`], but leaves a request without an answer in `pending`. The next call with it waits for that answer and sends
-    /// no copy, unless the connection has ended.
+    /// Like [`Self::ask`], but leaves a request without an answer in `pending`. The next call with
+    /// it waits for that answer and sends no copy, unless the connection has ended.
     pub(super) async fn ask_or_wait(
         &self,
         request: Request,
@@ -255,12 +261,21 @@ impl<T: super::env::Task> Drop for Reading<T> {
 impl<E: Env> Connector<E> {
     async fn stay_connected(mut self) {
         let (min_ns, max_ns) = self.options.redial_ns;
-        let full_max_ns = if self.cluster_pin.has_fixed_options { max_ns } else { max_ns.saturating_mul(FULL_REDIAL_FACTOR) };
+        let full_max_ns = if self.cluster_pin.has_fixed_options {
+            max_ns
+        } else {
+            max_ns.saturating_mul(FULL_REDIAL_FACTOR)
+        };
         let seed = self.env.entropy();
-        let [mut backoff, mut full_backoff] = [max_ns, full_max_ns].map(|max_ns| Backoff::new(min_ns, max_ns, seed));
+        let [mut backoff, mut full_backoff] =
+            [max_ns, full_max_ns].map(|max_ns| Backoff::new(min_ns, max_ns, seed));
         let mut has_timed_out = false;
         loop {
-            self.rescale(if has_timed_out { self.cluster_pin.pace.after_timeout() } else { self.cluster_pin.pace.of_attempts() });
+            self.rescale(if has_timed_out {
+                self.cluster_pin.pace.after_timeout()
+            } else {
+                self.cluster_pin.pace.of_attempts()
+            });
             let timeout_at = self.env.now().plus_ns(self.patience_ns());
             let connected = self.connect().await;
             has_timed_out = self.env.now() >= timeout_at;
@@ -280,7 +295,8 @@ impl<E: Env> Connector<E> {
                 Err(trouble) => self.note(trouble),
             }
 
-            let pause_ns = if is_full { full_backoff.next_delay_ns() } else { backoff.next_delay_ns() };
+            let pause_ns =
+                if is_full { full_backoff.next_delay_ns() } else { backoff.next_delay_ns() };
             self.refuse_while(self.env.sleep_until(self.env.now().plus_ns(pause_ns))).await;
         }
     }
@@ -300,12 +316,15 @@ impl<E: Env> Connector<E> {
         let mut known = lock(&self.trouble);
         let kind = |trouble: &Trouble| (std::mem::discriminant(trouble), trouble.denial());
         if known.as_ref().map(kind) != Some(kind(&trouble)) && !self.cluster_pin.is_quiet {
-            tracing::warn!(target: "squall", member = %self.options.node, %trouble, "cannot reach a member");
+            tracing::warn!(
+                target: "squall", member = %self.options.node, %trouble, "cannot reach a member"
+            );
         }
         *known = Some(trouble);
     }
 
-    /// Drops all requests while there is no connection, so that their callers try another server at once.
+    /// Drops all requests while there is no connection, so that their callers try another server at
+    /// once.
     async fn refuse_while(&mut self, pause: impl Future<Output = ()>) {
         let mut pause = std::pin::pin!(pause);
         loop {
@@ -344,8 +363,12 @@ impl<E: Env> Connector<E> {
         }
     }
 
-    /// Dials each entrance again and again, as long as other members answer there. `None` if this one never does.
-    async fn enter(&self, entrances: &tokio::sync::Mutex<Vec<String>>) -> Option<Result<(E::Stream, Receiver), Trouble>> {
+    /// Dials each entrance again and again, as long as other members answer there. `None` if this
+    /// one never does.
+    async fn enter(
+        &self,
+        entrances: &tokio::sync::Mutex<Vec<String>>,
+    ) -> Option<Result<(E::Stream, Receiver), Trouble>> {
         let tries = if lock(&self.trouble).is_none() { BALANCER_TRIES.0 } else { BALANCER_TRIES.1 };
         let entrances = entrances.lock().await;
         let until = self.env.now().plus_ns(self.patience_ns());
@@ -353,7 +376,8 @@ impl<E: Env> Connector<E> {
             for _ in 0..tries {
                 match self.reach(entrance).await {
                     reached @ (Ok(_) | Err(Trouble::Full { .. })) => return Some(reached),
-                    Err(Trouble::Stranger { .. } | Trouble::HungUp { .. }) if self.env.now() < until => {}
+                    Err(Trouble::Stranger { .. } | Trouble::HungUp { .. })
+                        if self.env.now() < until => {}
                     Err(_) => break,
                 }
             }
@@ -362,13 +386,16 @@ impl<E: Env> Connector<E> {
     }
 
     async fn reach(&self, name: &str) -> Result<(E::Stream, Receiver), Trouble> {
-        let (Options { cluster, node, codec, .. }, cluster_pin) = (&self.options, &*self.cluster_pin);
+        let (Options { cluster, node, codec, .. }, cluster_pin) =
+            (&self.options, &*self.cluster_pin);
         let greet = move |stream| async move {
             let began = self.env.now();
             let handshake = handshake_within(cluster_pin, stream, *cluster, *node, *codec).await;
             if let Handshake::Right((_, receiver)) = &handshake {
                 let took_ns = self.env.now().0.saturating_sub(began.0);
-                cluster_pin.pace.note_handshake(receiver.abilities().told.election_timeout_ns, took_ns);
+                cluster_pin
+                    .pace
+                    .note_handshake(receiver.abilities().told.election_timeout_ns, took_ns);
             }
             handshake
         };
@@ -379,7 +406,10 @@ impl<E: Env> Connector<E> {
     async fn serve(&mut self, stream: E::Stream, receiver: Receiver) {
         let (read_half, mut write_half) = tokio::io::split(stream);
         let open: OpenRequests = Arc::new(Mutex::new(Some(BTreeMap::new())));
-        let heard = Arc::new(ServerSigns { answers_pings: receiver.abilities().answers_pings.into(), anything: false.into() });
+        let heard = Arc::new(ServerSigns {
+            answers_pings: receiver.abilities().answers_pings.into(),
+            anything: false.into(),
+        });
         let (over, mut reader_ended) = oneshot::channel::<()>();
         let reading = read(read_half, receiver, Arc::clone(&open), Arc::clone(&heard));
         let _reading = Reading(self.env.spawn(async move {
@@ -388,8 +418,11 @@ impl<E: Env> Connector<E> {
         }));
         let mut next_id = 0;
         let mut bytes = BytesMut::new();
-        let mut pulse = Pulse::new(self.options.keepalive_ns, self.scale.ns(self.options.silence_ns));
-        let next_beat = |pulse: &Pulse| self.env.sleep_until(self.env.now().plus_ns(pulse.pause_ns(heard.answers_pings())));
+        let mut pulse =
+            Pulse::new(self.options.keepalive_ns, self.scale.ns(self.options.silence_ns));
+        let next_beat = |pulse: &Pulse| {
+            self.env.sleep_until(self.env.now().plus_ns(pulse.pause_ns(heard.answers_pings())))
+        };
         let mut beat = std::pin::pin!(next_beat(&pulse));
         loop {
             tokio::select! {
@@ -398,7 +431,9 @@ impl<E: Env> Connector<E> {
                 // Before the requests, so that a busy client still checks the server.
                 () = &mut beat => {
                     let owes = lock(&open).as_ref().is_some_and(|open| !open.is_empty());
-                    match pulse.beat(heard.answers_pings(), heard.anything.swap(false, Relaxed), owes) {
+                    match pulse.beat(
+                        heard.answers_pings(), heard.anything.swap(false, Relaxed), owes
+                    ) {
                         Beat::Nothing => {}
                         Beat::Ping => codec::encode_ping(&mut bytes),
                         Beat::Over => break,
@@ -431,7 +466,11 @@ impl<E: Env> Connector<E> {
         drop(lock(&open).take());
     }
 
-    async fn send(&self, stream: &mut (impl AsyncWrite + Unpin), bytes: &mut BytesMut) -> Result<(), ErrorKind> {
+    async fn send(
+        &self,
+        stream: &mut (impl AsyncWrite + Unpin),
+        bytes: &mut BytesMut,
+    ) -> Result<(), ErrorKind> {
         let kib = bytes.len() as u64 / 1024;
         let patience_ns = self.patience_ns().saturating_add(kib.saturating_mul(WRITE_NS_PER_KIB));
         let deadline = self.env.now().plus_ns(patience_ns);
@@ -446,7 +485,13 @@ impl<E: Env> Connector<E> {
         }
     }
 
-    fn ask(&self, Question { offer, answer }: Question, next_id: &mut u64, open: &OpenRequests, bytes: &mut BytesMut) {
+    fn ask(
+        &self,
+        Question { offer, answer }: Question,
+        next_id: &mut u64,
+        open: &OpenRequests,
+        bytes: &mut BytesMut,
+    ) {
         if answer.is_closed() {
             return;
         }
@@ -459,7 +504,8 @@ impl<E: Env> Connector<E> {
         }
         if let Some(open) = &mut *lock(open) {
             if open.len() >= self.options.requests_max {
-                // Callers that gave up have freed their places for others. Their entries here must not pile up.
+                // Callers that gave up have freed their places for others. Their entries here must
+                // not pile up.
                 open.retain(|_, answer| !answer.is_closed());
             }
             open.insert(*next_id, answer);
@@ -519,19 +565,27 @@ where
     let mut receiver = Receiver::new(limits);
     let found = loop {
         match receiver.next() {
-            Ok(Some(Incoming::Hello(Hello { cluster: theirs, from: Some(peer), boot, .. }))) => {
+            Ok(Some(Incoming::Hello(Hello {
+                cluster: theirs, from: Some(peer), boot, ..
+            }))) => {
                 let told = &receiver.abilities().told;
                 if theirs != cluster || peer.node != node {
                     break format!("member {} of cluster {}", peer.node, theirs.0);
                 } else if told.is_starting {
                     return Handshake::End;
                 } else if cluster_pin.admits(node, boot, told) {
-                    return if told.is_full { Handshake::Full } else { Handshake::Right((stream, receiver)) };
+                    return if told.is_full {
+                        Handshake::Full
+                    } else {
+                        Handshake::Right((stream, receiver))
+                    };
                 }
                 break "a node that runs on a copy of the folder".to_owned();
             }
             Ok(None) => {}
-            Ok(Some(_)) | Err(_) => break "somebody who does not greet as a member does".to_owned(),
+            Ok(Some(_)) | Err(_) => {
+                break "somebody who does not greet as a member does".to_owned();
+            }
         }
         let received = receiver.buffer();
         match stream.read_buf(received).await {
@@ -546,7 +600,12 @@ where
     Handshake::Wrong(format!("found {found}, expected member {node} of cluster {}", cluster.0))
 }
 
-async fn read(mut stream: impl AsyncRead + Unpin, mut receiver: Receiver, open: OpenRequests, heard: Arc<ServerSigns>) {
+async fn read(
+    mut stream: impl AsyncRead + Unpin,
+    mut receiver: Receiver,
+    open: OpenRequests,
+    heard: Arc<ServerSigns>,
+) {
     loop {
         match receiver.next() {
             Ok(Some(Incoming::Reply { id, reply })) => {

@@ -1,10 +1,11 @@
 //! Finds out who listens at an address, or at all addresses of a list.
 //!
-//! A server tells its cluster and id even to a client that has guessed wrong, so the question is a client's handshake. A node
-//! that belongs to no cluster answers with boot number 0, which no server has.
+//! A server tells its cluster and id even to a client that has guessed wrong, so the question is a
+//! client's handshake. A node that belongs to no cluster answers with boot number 0, which no
+//! server has.
 //!
-//! Not here: the answer of a starting node ([`crate::server::handle::bootstrap::responder`]), and what it concludes
-//! (`handle/bootstrap/decision.rs`).
+//! Not here: the answer of a starting node ([`crate::server::handle::bootstrap::responder`]), and
+//! what it concludes (`handle/bootstrap/decision.rs`).
 
 use core::net::SocketAddr;
 use std::io;
@@ -93,7 +94,10 @@ pub(in crate::server) enum Needed {
 impl Card {
     /// The address that the node tells as its own.
     pub fn address(&self) -> Option<&str> {
-        self.told.address.as_deref().or_else(|| cluster_pin::address_of(self.status.as_ref()?.as_ref().ok()?))
+        self.told
+            .address
+            .as_deref()
+            .or_else(|| cluster_pin::address_of(self.status.as_ref()?.as_ref().ok()?))
     }
 
     /// Equal for the answers of one process.
@@ -119,16 +123,21 @@ impl Sighting {
     pub fn status(&self) -> Result<&Status, String> {
         match self.card.as_ref().map_err(ToString::to_string)? {
             Card { status: Some(status), .. } => status.as_ref().map_err(Clone::clone),
-            Card { cluster: None, .. } => {
-                Err(format!("{}: found a node that waits for a cluster, expected a member", self.address))
+            Card { cluster: None, .. } => Err(format!(
+                "{}: found a node that waits for a cluster, expected a member",
+                self.address
+            )),
+            Card { node, .. } => {
+                Err(format!("{}: found no status: node {node} is starting", self.address))
             }
-            Card { node, .. } => Err(format!("{}: found no status: node {node} is starting", self.address)),
         }
     }
 
     /// Returns whether a node has answered at an address that it does not tell as its own.
     pub fn is_detour(&self) -> bool {
-        self.card.as_ref().is_ok_and(|card| card.address().is_none_or(|own| own != self.name && own != self.address))
+        self.card.as_ref().is_ok_and(|card| {
+            card.address().is_none_or(|own| own != self.name && own != self.address)
+        })
     }
 }
 
@@ -140,20 +149,28 @@ pub(in crate::server) async fn probe<E: Env>(
     scale: Scale,
 ) -> Result<Respondent, Trouble> {
     let cluster = invitation.map_or(ClusterId(0), |invitation| invitation.cluster);
-    let ours = Abilities { address: invitation.and_then(|at| at.address.clone()), ..Abilities::default() };
-    let (card, ..) =
-        dialling::reach(env, address, scale.ns(TIMEOUT_NS), |stream| ask(env, stream, cluster, ours.clone())).await?;
+    let ours =
+        Abilities { address: invitation.and_then(|at| at.address.clone()), ..Abilities::default() };
+    let (card, ..) = dialling::reach(env, address, scale.ns(TIMEOUT_NS), |stream| {
+        ask(env, stream, cluster, ours.clone())
+    })
+    .await?;
     Ok(Respondent { cluster: card.cluster, node: card.node })
 }
 
-/// Asks every address of every name at the same time. Each name has at least one sighting, in the order of the names.
-pub(in crate::server) async fn survey<E: Env>(env: &E, names: &[String], question: &Question) -> Vec<Sighting> {
+/// Asks every address of every name at the same time. Each name has at least one sighting, in the
+/// order of the names.
+pub(in crate::server) async fn survey<E: Env>(
+    env: &E,
+    names: &[String],
+    question: &Question,
+) -> Vec<Sighting> {
     let asked = Vec::from_iter(names.iter().map(|name| survey_name(env, name, question)));
     all(asked).await.concat()
 }
 
-/// Asks for the statuses of a cluster whose pace may be unknown, and learns it. It asks once more if its time was too short
-/// for the answers that are `needed`.
+/// Asks for the statuses of a cluster whose pace may be unknown, and learns it. It asks once more
+/// if its time was too short for the answers that are `needed`.
 pub(in crate::server) async fn discover<E: Env>(
     env: &E,
     names: &[String],
@@ -184,14 +201,22 @@ pub(in crate::server) async fn discover<E: Env>(
 async fn survey_name<E: Env>(env: &E, name: &str, question: &Question) -> Vec<Sighting> {
     let addresses = match dialling::look_up(env, name, question.scale.ns(TIMEOUT_NS)).await {
         Ok(addresses) => addresses,
-        Err(trouble) => return vec![Sighting { name: name.to_owned(), address: name.to_owned(), card: Err(trouble) }],
+        Err(trouble) => {
+            return vec![Sighting {
+                name: name.to_owned(),
+                address: name.to_owned(),
+                card: Err(trouble),
+            }];
+        }
     };
-    let asked = Vec::from_iter(addresses.iter().map(|address| sample(env, name, address, question)));
+    let asked =
+        Vec::from_iter(addresses.iter().map(|address| sample(env, name, address, question)));
     let mut seen = all(asked).await.concat();
     if mutant!(OnlyFirstAddressAsked) {
         seen.truncate(1);
     }
-    // A name such as `localhost` has addresses of both IP versions, and its node may listen at one only.
+    // A name such as `localhost` has addresses of both IP versions, and its node may listen at one
+    // only.
     let version = |seen: &Sighting| seen.address.parse().ok().map(|at: SocketAddr| at.is_ipv4());
     let in_use = Vec::from_iter(seen.iter().filter(|seen| seen.card.is_ok()).map(version));
     seen.retain(|seen| in_use.is_empty() || in_use.contains(&version(seen)));
@@ -207,25 +232,47 @@ async fn sample<E: Env>(env: &E, name: &str, address: &str, question: &Question)
         return vec![first];
     }
     let asked = Vec::from_iter((0..question.samples).map(|_| visit(env, address, question)));
-    let mut cards = Vec::from_iter(all(asked).await.into_iter().flatten().chain(first.card.clone()));
+    let mut cards =
+        Vec::from_iter(all(asked).await.into_iter().flatten().chain(first.card.clone()));
     cards.sort_by_key(|card| (card.process(), !matches!(card.status, Some(Ok(_)))));
     cards.dedup_by_key(|card| card.process());
     if cards.is_empty() { vec![first] } else { cards.into_iter().map(Ok).map(sighting).collect() }
 }
 
-/// Asks one address over one connection, because a balancer would pass a second one to another node.
+/// Asks one address over one connection, because a balancer would pass a second one to another
+/// node.
 async fn visit<E: Env>(env: &E, address: &str, question: &Question) -> Result<Card, Trouble> {
     let timeout_ns = question.scale.ns(TIMEOUT_NS);
-    let ask = |stream| ask(env, stream, question.cluster, Abilities { told: question.told.clone(), ..Abilities::default() });
-    let (mut card, stream, receiver) = dialling::reach_among(env, vec![address.to_owned()], timeout_ns, ask).await?;
-    if let Some(cluster) = card.cluster.filter(|_| question.told.takes_any && !card.told.is_starting) {
-        card.status = Some(match dialling::in_time(env, timeout_ns.saturating_mul(2), status_over(stream, receiver)).await {
-            Ok(Some(status)) => Ok(status),
-            Ok(None) if card.told.is_full => Err(Trouble::Full { address: address.to_owned() }.to_string()),
-            // A member of 37f09a7 serves only a client that has named it.
-            Ok(None) => status_at(env, cluster, card.node, address, question.scale).await,
-            Err(error) => Err(format!("{address}: {error}")),
-        });
+    let ask = |stream| {
+        ask(
+            env,
+            stream,
+            question.cluster,
+            Abilities { told: question.told.clone(), ..Abilities::default() },
+        )
+    };
+    let (mut card, stream, receiver) =
+        dialling::reach_among(env, vec![address.to_owned()], timeout_ns, ask).await?;
+    if let Some(cluster) =
+        card.cluster.filter(|_| question.told.takes_any && !card.told.is_starting)
+    {
+        card.status = Some(
+            match dialling::in_time(
+                env,
+                timeout_ns.saturating_mul(2),
+                status_over(stream, receiver),
+            )
+            .await
+            {
+                Ok(Some(status)) => Ok(status),
+                Ok(None) if card.told.is_full => {
+                    Err(Trouble::Full { address: address.to_owned() }.to_string())
+                }
+                // A member of 37f09a7 serves only a client that has named it.
+                Ok(None) => status_at(env, cluster, card.node, address, question.scale).await,
+                Err(error) => Err(format!("{address}: {error}")),
+            },
+        );
     }
     Ok(card)
 }
@@ -237,14 +284,22 @@ async fn ask<E: Env>(
     ours: Abilities,
 ) -> Handshake<(Card, E::Stream, Receiver)> {
     let began = env.now();
-    if let Err(error) = send(&mut stream, &Hello { cluster, from: None, to: NodeId(0), boot: BootNumber(0) }, ours).await {
+    if let Err(error) =
+        send(&mut stream, &Hello { cluster, from: None, to: NodeId(0), boot: BootNumber(0) }, ours)
+            .await
+    {
         return Handshake::failed(&error);
     }
     match receive(&mut stream).await {
         Handshake::Right((Hello { cluster, from: Some(peer), boot, .. }, receiver)) => {
-            let (cluster, told) = ((boot != BootNumber(0)).then_some(cluster), receiver.abilities().told.clone());
+            let (cluster, told) =
+                ((boot != BootNumber(0)).then_some(cluster), receiver.abilities().told.clone());
             let took_ns = env.now().0.saturating_sub(began.0);
-            Handshake::Right((Card { cluster, node: peer.node, boot, told, took_ns, status: None }, stream, receiver))
+            Handshake::Right((
+                Card { cluster, node: peer.node, boot, told, took_ns, status: None },
+                stream,
+                receiver,
+            ))
         }
         Handshake::End => Handshake::End,
         Handshake::Denied(cause) => Handshake::Denied(cause),
@@ -252,7 +307,10 @@ async fn ask<E: Env>(
     }
 }
 
-async fn status_over(mut stream: impl AsyncRead + AsyncWrite + Unpin, mut receiver: Receiver) -> Option<Status> {
+async fn status_over(
+    mut stream: impl AsyncRead + AsyncWrite + Unpin,
+    mut receiver: Receiver,
+) -> Option<Status> {
     let mut bytes = BytesMut::new();
     codec::encode_request(1, &Request::Status, &codec::Limits::default(), &mut bytes).ok()?;
     stream.write_all(&bytes).await.ok()?;
@@ -267,15 +325,28 @@ async fn status_over(mut stream: impl AsyncRead + AsyncWrite + Unpin, mut receiv
     }
 }
 
-/// Asks a member for its status over a connection of its own. A member of an older release hangs up at this request.
-async fn status_at<E: Env>(env: &E, cluster: ClusterId, node: NodeId, address: &str, scale: Scale) -> Result<Status, String> {
-    let cluster_pin = Arc::new(ClusterPin::new(Pace::known(scale), false).through(vec![address.to_owned()]));
+/// Asks a member for its status over a connection of its own. A member of an older release hangs up
+/// at this request.
+async fn status_at<E: Env>(
+    env: &E,
+    cluster: ClusterId,
+    node: NodeId,
+    address: &str,
+    scale: Scale,
+) -> Result<Status, String> {
+    let cluster_pin =
+        Arc::new(ClusterPin::new(Pace::known(scale), false).through(vec![address.to_owned()]));
     let client = Client::bound(env.clone(), Options::new(cluster, node, address), cluster_pin);
     match client.ask(Request::Status, scale.ns(2 * TIMEOUT_NS)).await {
         Ok(Reply::Status(status)) => Ok(*status),
         Ok(Reply::Refused(refused)) => Err(format!("{address}: {refused}")),
         _ => Err(client.trouble().map_or_else(
-            || format!("{address}: found no status: node {node} is starting, is overloaded, or runs an older release"),
+            || {
+                format!(
+                    "{address}: found no status: node {node} is starting, is overloaded, or runs \
+                     an older release"
+                )
+            },
             |trouble| trouble.to_string(),
         )),
     }
@@ -288,12 +359,16 @@ pub(in crate::server) async fn member_at<E: Env>(
     expected: Option<ClusterId>,
     scale: Scale,
 ) -> Result<Status, String> {
-    let seen = survey_name(env, address, &Question { samples: 0, ..Question::of_member(scale) }).await;
+    let seen =
+        survey_name(env, address, &Question { samples: 0, ..Question::of_member(scale) }).await;
     let mut ours = answers(&seen);
     ours.retain(|(_, status)| expected.is_none_or(|expected| expected == status.cluster));
     best(&ours).map(|(_, status)| status.clone()).ok_or_else(|| {
-        let other = |status: &Status| format!("{address}: found a member of cluster {}, expected another one", status.cluster);
-        Vec::from_iter(seen.iter().map(|seen| seen.status().map_or_else(|why| why, other))).join("; ")
+        let other = |status: &Status| {
+            format!("{address}: found a member of cluster {}, expected another one", status.cluster)
+        };
+        Vec::from_iter(seen.iter().map(|seen| seen.status().map_or_else(|why| why, other)))
+            .join("; ")
     })
 }
 
@@ -306,8 +381,17 @@ pub(in crate::server) fn statuses<'a, E: Env>(
 ) -> Boxed<'a, Vec<(String, Result<Status, String>)>> {
     Box::pin(async move {
         let seen = discover(env, names, pace, true, Needed::All).await;
-        let has_several = |one: &Sighting| seen.iter().any(|other| other.name == one.name && other.address != one.address);
-        seen.iter().map(|one| (if has_several(one) { &one.address } else { &one.name }.clone(), one.status().cloned())).collect()
+        let has_several = |one: &Sighting| {
+            seen.iter().any(|other| other.name == one.name && other.address != one.address)
+        };
+        seen.iter()
+            .map(|one| {
+                (
+                    if has_several(one) { &one.address } else { &one.name }.clone(),
+                    one.status().cloned(),
+                )
+            })
+            .collect()
     })
 }
 
@@ -317,15 +401,19 @@ pub(in crate::server) fn answers(seen: &[Sighting]) -> Vec<(&str, &Status)> {
 }
 
 /// The first of the answers that know most about the members.
-pub(in crate::server) fn best<'a>(answers: &[(&'a str, &'a Status)]) -> Option<(&'a str, &'a Status)> {
-    answers
-        .iter()
-        .rev()
-        .copied()
-        .max_by_key(|(_, status)| (cluster_pin::is_working(status), status.leader.is_some(), status.commit_index))
+pub(in crate::server) fn best<'a>(
+    answers: &[(&'a str, &'a Status)],
+) -> Option<(&'a str, &'a Status)> {
+    answers.iter().rev().copied().max_by_key(|(_, status)| {
+        (cluster_pin::is_working(status), status.leader.is_some(), status.commit_index)
+    })
 }
 
-pub(in crate::server) async fn send(stream: &mut (impl AsyncWrite + Unpin), hello: &Hello, ours: Abilities) -> io::Result<()> {
+pub(in crate::server) async fn send(
+    stream: &mut (impl AsyncWrite + Unpin),
+    hello: &Hello,
+    ours: Abilities,
+) -> io::Result<()> {
     let mut bytes = BytesMut::new();
     codec::encode_hello_with(ours, hello, &mut bytes);
     stream.write_all(&bytes).await?;
@@ -333,7 +421,9 @@ pub(in crate::server) async fn send(stream: &mut (impl AsyncWrite + Unpin), hell
 }
 
 /// Reads a handshake. The receiver holds the abilities of its sender.
-pub(in crate::server) async fn receive(stream: &mut (impl AsyncRead + Unpin)) -> Handshake<(Hello, Receiver)> {
+pub(in crate::server) async fn receive(
+    stream: &mut (impl AsyncRead + Unpin),
+) -> Handshake<(Hello, Receiver)> {
     let mut receiver = Receiver::new(codec::Limits::default());
     loop {
         match receiver.next() {

@@ -1,8 +1,9 @@
 //! Detects that the server at the other end of a client's connection has gone.
 //!
-//! A stream does not show that the other side is gone: its process may be stopped, or its cable pulled. So the client
-//! pings, and the server answers. Servers of release 0.1.0 do not answer pings, and their handshake does not announce
-//! answers. They are pinged only to keep the connection open, and may be silent for as long as they like.
+//! A stream does not show that the other side is gone: its process may be stopped, or its cable
+//! pulled. So the client pings, and the server answers. Servers of release 0.1.0 do not answer
+//! pings, and their handshake does not announce answers. They are pinged only to keep the
+//! connection open, and may be silent for as long as they like.
 //!
 //! Not here: clocks and streams ([`super`]).
 
@@ -30,8 +31,8 @@ pub(in crate::server) struct Pulse {
 }
 
 impl Pulse {
-    /// Something is sent every `keepalive_ns`. A server that answers pings is given up when a ping has had no answer for
-    /// `silence_ns`.
+    /// Something is sent every `keepalive_ns`. A server that answers pings is given up when a ping
+    /// has had no answer for `silence_ns`.
     pub(in crate::server) const fn new(keepalive_ns: u64, silence_ns: u64) -> Self {
         Self { keepalive_ns, silence_ns, quiet_ns: 0, silent_ns: None }
     }
@@ -42,12 +43,15 @@ impl Pulse {
         if answers { self.keepalive_ns.min(check_ns) } else { self.keepalive_ns }.max(1)
     }
 
-    /// Handles a beat. `answers`: the server answers pings at all. `heard`: something has arrived since the last beat.
-    /// `owes`: a request has no answer yet.
+    /// Handles a beat. `answers`: the server answers pings at all. `heard`: something has arrived
+    /// since the last beat. `owes`: a request has no answer yet.
     pub(super) fn beat(&mut self, answers: bool, heard: bool, owes: bool) -> Beat {
         let pause_ns = self.pause_ns(answers);
         self.quiet_ns = self.quiet_ns.saturating_add(pause_ns);
-        self.silent_ns = self.silent_ns.filter(|_| answers && !heard).map(|silent_ns| silent_ns.saturating_add(pause_ns));
+        self.silent_ns = self
+            .silent_ns
+            .filter(|_| answers && !heard)
+            .map(|silent_ns| silent_ns.saturating_add(pause_ns));
         if self.silent_ns.is_some_and(|silent_ns| silent_ns >= self.silence_ns) {
             return Beat::Over;
         }
@@ -68,7 +72,8 @@ mod tests {
     const KEEPALIVE: u64 = 100;
     const SILENCE: u64 = 30;
 
-    /// The times of the pings, and the time at which the server is given up, within 1,000 units of time.
+    /// The times of the pings, and the time at which the server is given up, within 1,000 units of
+    /// time.
     fn live(answers: bool, owes: bool, heard: impl Fn(u64) -> bool) -> (Vec<u64>, Option<u64>) {
         let mut pulse = Pulse::new(KEEPALIVE, SILENCE);
         let (mut now, mut pings) = (0, Vec::new());
@@ -113,10 +118,13 @@ mod tests {
 
     #[test]
     fn settings_without_a_meaning_do_no_harm() {
-        for (keepalive_ns, silence_ns) in [(0, 0), (1, u64::MAX), (u64::MAX, 1), (u64::MAX, u64::MAX)] {
+        for (keepalive_ns, silence_ns) in
+            [(0, 0), (1, u64::MAX), (u64::MAX, 1), (u64::MAX, u64::MAX)]
+        {
             for answers in [true, false] {
                 let mut pulse = Pulse::new(keepalive_ns, silence_ns);
-                assert!((0..10).all(|_| pulse.pause_ns(answers) > 0 && pulse.beat(answers, true, true) != Beat::Over));
+                assert!((0..10).all(|_| pulse.pause_ns(answers) > 0
+                    && pulse.beat(answers, true, true) != Beat::Over));
             }
         }
     }

@@ -1,6 +1,8 @@
-//! The calls of operators: the status of members, membership changes, leadership transfers and snapshots.
+//! The calls of operators: the status of members, membership changes, leadership transfers and
+//! snapshots.
 //!
-//! Each call finds the leader, waits for a change that is in flight, and repeats itself if that is safe.
+//! Each call finds the leader, waits for a change that is in flight, and repeats itself if that is
+//! safe.
 //! Not here: the steps of a change ([`crate::core::membership`]).
 
 use std::fmt;
@@ -73,7 +75,10 @@ impl fmt::Display for Who {
 
 impl Who {
     /// Finds the one member that is meant.
-    fn among<'a>(&self, members: impl Iterator<Item = (NodeId, Option<&'a str>)> + Clone) -> Result<NodeId, Failure> {
+    fn among<'a>(
+        &self,
+        members: impl Iterator<Item = (NodeId, Option<&'a str>)> + Clone,
+    ) -> Result<NodeId, Failure> {
         let is_meant = |(id, address): &(NodeId, Option<&str>)| match self {
             Self::Id(meant) => meant == id,
             Self::Address(meant) => Some(meant.as_str()) == *address,
@@ -83,8 +88,13 @@ impl Who {
             [] => "no member",
             _ => "several members at",
         };
-        let all = Vec::from_iter(members.map(|(id, address)| format!("{id} ({})", address.unwrap_or("no address"))));
-        Err(Failure::UnknownMember(format!("found {found} {self}, expected one of {}", all.join(", "))))
+        let all = Vec::from_iter(
+            members.map(|(id, address)| format!("{id} ({})", address.unwrap_or("no address"))),
+        );
+        Err(Failure::UnknownMember(format!(
+            "found {found} {self}, expected one of {}",
+            all.join(", ")
+        )))
     }
 }
 
@@ -109,7 +119,8 @@ pub enum Campaign {
 }
 
 impl<E: Env> ClusterClient<E> {
-    /// Waits until the leader has applied every command that it had accepted before this call. It writes an empty entry.
+    /// Waits until the leader has applied every command that it had accepted before this call. It
+    /// writes an empty entry.
     ///
     /// # Errors
     /// [`Failure::OutOfTime`] without a leader and a quorum.
@@ -141,8 +152,8 @@ impl<E: Env> ClusterClient<E> {
         self.status_of(&*self.member(&who.into())?, self.deadline()).await
     }
 
-    /// The status of each member that this client knows, or the reason why it has none. It needs no leader. The time limit counts for
-    /// each member.
+    /// The status of each member that this client knows, or the reason why it has none. It needs no
+    /// leader. The time limit counts for each member.
     pub async fn statuses(&self) -> Vec<(NodeId, String, Result<Status, Failure>)> {
         self.ask_for_statuses().await
     }
@@ -152,22 +163,30 @@ impl<E: Env> ClusterClient<E> {
         Box::pin(async move {
             let mut all = Vec::new();
             for member in self.shared.present() {
-                all.push((member.options.node, member.options.address.clone(), self.status_of(&member, self.deadline()).await));
+                all.push((
+                    member.options.node,
+                    member.options.address.clone(),
+                    self.status_of(&member, self.deadline()).await,
+                ));
             }
             all.sort_by_key(|(node, ..)| *node);
             all
         })
     }
 
-    /// Makes the node at an address a voter, and returns its id when it has caught up. The node is a learner, or
-    /// [waits to be added](crate::Builder::wait_until_added), or is a [`Server`](crate::Server) with an empty folder.
+    /// Makes the node at an address a voter, and returns its id when it has caught up. The node is
+    /// a learner, or [waits to be added](crate::Builder::wait_until_added), or is a
+    /// [`Server`](crate::Server) with an empty folder.
     ///
     /// # Errors
-    /// [`Failure::Address`] if no such node is there, [`ChangeError::Nothing`] if it votes already, and those of [`Self::change`].
+    /// [`Failure::Address`] if no such node is there, [`ChangeError::Nothing`] if it votes already,
+    /// and those of [`Self::change`].
     pub async fn add(&self, address: &str) -> Result<NodeId, Failure> {
         let until = self.deadline();
         let node = self.newcomer(address, until).await?;
-        self.change_until(Change::default().voter(node).at(node, address), until).await.map(|()| node)
+        self.change_until(Change::default().voter(node).at(node, address), until)
+            .await
+            .map(|()| node)
     }
 
     /// Like [`Self::add`], for a member without a vote. A voter loses its vote.
@@ -177,14 +196,16 @@ impl<E: Env> ClusterClient<E> {
     pub async fn add_learner(&self, address: &str) -> Result<NodeId, Failure> {
         let until = self.deadline();
         let node = self.newcomer(address, until).await?;
-        self.change_until(Change::default().learner(node).at(node, address), until).await.map(|()| node)
+        self.change_until(Change::default().learner(node).at(node, address), until)
+            .await
+            .map(|()| node)
     }
 
     /// Removes a member, and returns its id. A leader transfers leadership when it is removed.
     ///
     /// # Errors
-    /// [`Failure::UnknownMember`], [`ChangeError::Silent`] if the members that answer would be no quorum, and those of
-    /// [`Self::change`].
+    /// [`Failure::UnknownMember`], [`ChangeError::Silent`] if the members that answer would be no
+    /// quorum, and those of [`Self::change`].
     pub async fn remove(&self, who: impl Into<Who>) -> Result<NodeId, Failure> {
         let until = self.deadline();
         let node = self.resolve(&who.into()).await?;
@@ -198,7 +219,8 @@ impl<E: Env> ClusterClient<E> {
     pub async fn replace(&self, old: impl Into<Who>, address: &str) -> Result<NodeId, Failure> {
         let until = self.deadline();
         let old = self.resolve(&old.into()).await?;
-        let (new, members) = (self.newcomer(address, until).await?, self.configuration(until).await?);
+        let (new, members) =
+            (self.newcomer(address, until).await?, self.configuration(until).await?);
         let change = match (members.is_witness(old), members.is_voter(old)) {
             (true, _) => Change::default().witness(new),
             (false, true) => Change::default().voter(new),
@@ -210,7 +232,8 @@ impl<E: Env> ClusterClient<E> {
     /// Carries out any membership change.
     ///
     /// # Errors
-    /// [`Failure::Change`] if the members stay as they are. After [`Failure::Unknown`] the change may be done in part, or continue.
+    /// [`Failure::Change`] if the members stay as they are. After [`Failure::Unknown`] the change
+    /// may be done in part, or continue.
     pub async fn change(&self, change: Change) -> Result<(), Failure> {
         self.change_until(change, self.deadline()).await
     }
@@ -227,7 +250,11 @@ impl<E: Env> ClusterClient<E> {
             let (mut retry, mut pauses) = (Retry::for_change(), self.pauses());
             loop {
                 let request = || Request::Change(change.clone());
-                let why = match self.shared.ask_on(&mut retry, until, &request, &mut Attempts::new()).await? {
+                let why = match self
+                    .shared
+                    .ask_on(&mut retry, until, &request, &mut Attempts::new())
+                    .await?
+                {
                     Verdict::Done(Reply::Changed { .. }) => return Ok(()),
                     Verdict::Done(Reply::NotChanged(why)) => why,
                     _ => return Err(Failure::Unknown(self.shared.standing())),
@@ -235,14 +262,16 @@ impl<E: Env> ClusterClient<E> {
                 if why == ChangeError::Replaced {
                     retry.doubt();
                 }
-                if matches!(why, ChangeError::UnderWay | ChangeError::Replaced) && self.pause(&mut pauses, until).await {
+                if matches!(why, ChangeError::UnderWay | ChangeError::Replaced)
+                    && self.pause(&mut pauses, until).await
+                {
                     continue;
                 }
                 if !retry.is_uncertain() {
                     return Err(Failure::Change(why));
                 }
-                // An earlier attempt may have done it, and its last step may not be committed yet. The barrier of a second look
-                // commits what the first one has shown.
+                // An earlier attempt may have done it, and its last step may not be committed yet.
+                // The barrier of a second look commits what the first one has shown.
                 let mut was_done = false;
                 while self.pause(&mut pauses, until).await {
                     match self.configuration(until).await {
@@ -253,7 +282,9 @@ impl<E: Env> ClusterClient<E> {
                     }
                 }
                 let leader = self.leader().unwrap_or_default();
-                return Err(Failure::Unknown(Standing([(leader, format!("answers a repetition of the change: {why}"))].into())));
+                return Err(Failure::Unknown(Standing(
+                    [(leader, format!("answers a repetition of the change: {why}"))].into(),
+                )));
             }
         })
     }
@@ -266,7 +297,8 @@ impl<E: Env> ClusterClient<E> {
         self.pass_leadership(None, self.deadline()).await
     }
 
-    /// Lets one member take the leadership over, and returns its id. Nothing happens if it leads already.
+    /// Lets one member take the leadership over, and returns its id. Nothing happens if it leads
+    /// already.
     ///
     /// # Errors
     /// [`Failure::Handover`] if the leader stays.
@@ -275,7 +307,8 @@ impl<E: Env> ClusterClient<E> {
         self.pass_leadership(Some(self.resolve(&who.into()).await?), until).await
     }
 
-    /// Lets a member campaign now. It never disturbs a working leader; [`Self::hand_over_to`] does that.
+    /// Lets a member campaign now. It never disturbs a working leader; [`Self::hand_over_to`] does
+    /// that.
     ///
     /// # Errors
     /// [`Refused::MayNotCampaign`] if the member leads, hears a leader, or has no vote.
@@ -283,7 +316,8 @@ impl<E: Env> ClusterClient<E> {
         self.order(&*self.member(&who.into())?, Request::Campaign, self.deadline()).await.map(drop)
     }
 
-    /// Like [`Self::campaign`], but tells a leader from the other members that refuse. It asks for the role after the refusal.
+    /// Like [`Self::campaign`], but tells a leader from the other members that refuse. It asks for
+    /// the role after the refusal.
     ///
     /// # Errors
     /// [`Refused::MayNotCampaign`] if the member hears another leader, or cannot be elected.
@@ -314,15 +348,25 @@ impl<E: Env> ClusterClient<E> {
 
     /// The next bytes of a member's snapshot; none after its end.
     #[inline(never)]
-    pub(in crate::server) fn read_snapshot(&self, node: NodeId, last: LogId, offset: u64) -> Boxed<'_, Result<Bytes, Failure>> {
+    pub(in crate::server) fn read_snapshot(
+        &self,
+        node: NodeId,
+        last: LogId,
+        offset: u64,
+    ) -> Boxed<'_, Result<Bytes, Failure>> {
         Box::pin(async move {
-            let (member, until, mut pauses) = (self.member(&node.into())?, self.deadline(), self.pauses());
+            let (member, until, mut pauses) =
+                (self.member(&node.into())?, self.deadline(), self.pauses());
             loop {
                 match self.order(&member, Request::ReadSnapshot { last, offset }, until).await {
                     Ok(Reply::SnapshotBytes(bytes)) => return Ok(bytes),
-                    Err(Failure::Refused(Refused::NoSnapshot)) => return Err(Failure::Refused(Refused::NoSnapshot)),
+                    Err(Failure::Refused(Refused::NoSnapshot)) => {
+                        return Err(Failure::Refused(Refused::NoSnapshot));
+                    }
                     _ if self.pause(&mut pauses, until).await => {}
-                    Ok(_) | Err(Failure::Unknown(_)) => return Err(Failure::OutOfTime(self.shared.standing())),
+                    Ok(_) | Err(Failure::Unknown(_)) => {
+                        return Err(Failure::OutOfTime(self.shared.standing()));
+                    }
                     Err(failure) => return Err(failure),
                 }
             }
@@ -330,7 +374,11 @@ impl<E: Env> ClusterClient<E> {
     }
 
     #[inline(never)]
-    fn pass_leadership(&self, to: Option<NodeId>, until: LocalTime) -> Boxed<'_, Result<NodeId, Failure>> {
+    fn pass_leadership(
+        &self,
+        to: Option<NodeId>,
+        until: LocalTime,
+    ) -> Boxed<'_, Result<NodeId, Failure>> {
         Box::pin(async move {
             let mut pauses = self.pauses();
             loop {
@@ -342,14 +390,17 @@ impl<E: Env> ClusterClient<E> {
                 let within_ns = until.0.saturating_sub(self.shared.env.now().0) / 2;
                 match self.order(&leader, Request::HandOver { to, within_ns }, until).await {
                     Ok(Reply::HandedOver { .. }) => {
-                        let (next, _) =
-                            self.confirmed_leader(until).await.map_err(|_| Failure::Unknown(self.shared.standing()))?;
+                        let (next, _) = self
+                            .confirmed_leader(until)
+                            .await
+                            .map_err(|_| Failure::Unknown(self.shared.standing()))?;
                         // Another member may have won the election.
                         if to.is_none() && next.options.node != leader.options.node {
                             return Ok(next.options.node);
                         }
                     }
-                    Ok(Reply::NotHandedOver(HandoverError::UnderWay)) | Err(Failure::Refused(Refused::NotLeader { .. }))
+                    Ok(Reply::NotHandedOver(HandoverError::UnderWay))
+                    | Err(Failure::Refused(Refused::NotLeader { .. }))
                         if self.pause(&mut pauses, until).await => {}
                     Ok(Reply::NotHandedOver(why)) => return Err(Failure::Handover(why)),
                     Ok(_) => return Err(Failure::Unknown(self.shared.standing())),
@@ -359,40 +410,55 @@ impl<E: Env> ClusterClient<E> {
         })
     }
 
-    /// A command without a session. A follower that forwards it must not take an earlier barrier for this one, so its number is drawn.
+    /// A command without a session. A follower that forwards it must not take an earlier barrier
+    /// for this one, so its number is drawn.
     fn new_barrier(&self) -> Request {
-        let sequence = if mutant!(BarriersShareNumber) { 1 } else { (self.shared.env.entropy() >> 16) + 1 };
-        Request::Command { session: NO_SESSION, sequence, first_outstanding: sequence, command: Bytes::new() }
+        let sequence =
+            if mutant!(BarriersShareNumber) { 1 } else { (self.shared.env.entropy() >> 16) + 1 };
+        Request::Command {
+            session: NO_SESSION,
+            sequence,
+            first_outstanding: sequence,
+            command: Bytes::new(),
+        }
     }
 
-    /// Sends a barrier through the log, and returns a member that has applied it: the leader, or a follower that forwards commands.
+    /// Sends a barrier through the log, and returns a member that has applied it: the leader, or a
+    /// follower that forwards commands.
     #[inline(never)]
     fn pass_barrier(&self, until: LocalTime) -> Boxed<'_, Result<Arc<Member<E>>, Failure>> {
         Box::pin(async move {
             let (mut retry, barrier) = (Retry::for_barrier(), || self.new_barrier());
             // A barrier has no session, so its success is the answer that its session has expired.
-            while self.shared.ask_on(&mut retry, until, &barrier, &mut Attempts::new()).await? != Verdict::Reopen {}
+            while self.shared.ask_on(&mut retry, until, &barrier, &mut Attempts::new()).await?
+                != Verdict::Reopen
+            {}
             Ok(Arc::clone(&lock(&self.shared.members)[retry.asked]))
         })
     }
 
-    /// A member that has applied a barrier, and leads afterwards. Its status is missing if it tells none, as the first releases do.
+    /// A member that has applied a barrier, and leads afterwards. Its status is missing if it tells
+    /// none, as the first releases do.
     #[inline(never)]
     fn confirmed_leader(&self, until: LocalTime) -> Boxed<'_, Result<Confirmed<E>, Failure>> {
         Box::pin(async move {
             let (mut pauses, mut member) = (self.pauses(), self.pass_barrier(until).await?);
             loop {
                 let named = match self.status_of(&member, until).await {
-                    Ok(status) if !status.is_leader() && !mutant!(ForwarderTakenForLeader) => status.leader,
+                    Ok(status) if !status.is_leader() && !mutant!(ForwarderTakenForLeader) => {
+                        status.leader
+                    }
                     // A follower that forwards commands passes a barrier, too.
                     Err(_) if self.is_handle(&member) => None,
                     status => return Ok((member, status.ok())),
                 };
-                // The route stays with a follower as long as that forwards, so the leader is asked directly.
+                // The route stays with a follower as long as that forwards, so the leader is asked
+                // directly.
                 if let Some(named) = named {
                     self.shared.find(named, &member, until).await;
                     if let Ok(leader) = self.member(&named.into())
-                        && self.order(&leader, self.new_barrier(), self.soon(until)).await == Ok(Reply::SessionExpired)
+                        && self.order(&leader, self.new_barrier(), self.soon(until)).await
+                            == Ok(Reply::SessionExpired)
                     {
                         member = leader;
                         continue;
@@ -406,16 +472,23 @@ impl<E: Env> ClusterClient<E> {
 
     /// Returns whether a member is known to have a handle, and so to tell its status.
     fn is_handle(&self, member: &Member<E>) -> bool {
-        matches!(member.link, Link::Local(..)) || self.shared.cluster_pin.has_told_address(member.options.node)
+        matches!(member.link, Link::Local(..))
+            || self.shared.cluster_pin.has_told_address(member.options.node)
     }
 
     /// The members, with every change that was committed before this call.
     #[inline(never)]
-    pub(in crate::server) fn configuration(&self, until: LocalTime) -> Boxed<'_, Result<Configuration, Failure>> {
+    pub(in crate::server) fn configuration(
+        &self,
+        until: LocalTime,
+    ) -> Boxed<'_, Result<Configuration, Failure>> {
         Box::pin(async move {
             let mut pauses = self.pauses();
             loop {
-                match self.order(&*self.pass_barrier(until).await?, Request::Members, self.soon(until)).await {
+                match self
+                    .order(&*self.pass_barrier(until).await?, Request::Members, self.soon(until))
+                    .await
+                {
                     Ok(Reply::Members { members, .. }) => return Ok(members),
                     _ => self.pause_or_give_up(&mut pauses, until).await?,
                 }
@@ -424,7 +497,10 @@ impl<E: Env> ClusterClient<E> {
     }
 
     #[inline(never)]
-    pub(in crate::server) fn status_of_leader(&self, until: LocalTime) -> Boxed<'_, Result<Status, Failure>> {
+    pub(in crate::server) fn status_of_leader(
+        &self,
+        until: LocalTime,
+    ) -> Boxed<'_, Result<Status, Failure>> {
         Box::pin(async move {
             let mut pauses = self.pauses();
             loop {
@@ -437,7 +513,8 @@ impl<E: Env> ClusterClient<E> {
         })
     }
 
-    /// The status of the latest member that takes itself for the leader. It needs no barrier, which a busy state machine holds up.
+    /// The status of the latest member that takes itself for the leader. It needs no barrier, which
+    /// a busy state machine holds up.
     pub(in crate::server) async fn presumed_leader(&self) -> Option<Status> {
         let statuses = self.statuses().await.into_iter().filter_map(|(.., status)| status.ok());
         statuses.filter(Status::is_leader).max_by_key(|status| status.term)
@@ -449,13 +526,18 @@ impl<E: Env> ClusterClient<E> {
     }
 
     #[inline(never)]
-    fn status_of<'a>(&'a self, member: &'a Member<E>, until: LocalTime) -> Boxed<'a, Result<Status, Failure>> {
+    fn status_of<'a>(
+        &'a self,
+        member: &'a Member<E>,
+        until: LocalTime,
+    ) -> Boxed<'a, Result<Status, Failure>> {
         Box::pin(async move {
             match self.order(member, Request::Status, self.soon(until)).await {
                 Ok(Reply::Status(status)) => Ok(*status),
-                Ok(_) | Err(Failure::Unknown(_)) => {
-                    Err(Failure::Address(format!("{}: found no status in time, or an older release", member.options.address)))
-                }
+                Ok(_) | Err(Failure::Unknown(_)) => Err(Failure::Address(format!(
+                    "{}: found no status in time, or an older release",
+                    member.options.address
+                ))),
                 Err(failure) => Err(failure),
             }
         })
@@ -463,7 +545,12 @@ impl<E: Env> ClusterClient<E> {
 
     /// Sends one member a request, once.
     #[inline(never)]
-    fn order<'a>(&'a self, member: &'a Member<E>, request: Request, until: LocalTime) -> Boxed<'a, Result<Reply, Failure>> {
+    fn order<'a>(
+        &'a self,
+        member: &'a Member<E>,
+        request: Request,
+        until: LocalTime,
+    ) -> Boxed<'a, Result<Reply, Failure>> {
         Box::pin(async move {
             let timeout_ns = until.0.saturating_sub(self.shared.env.now().0);
             let standing = |said: &str| Standing([(member.options.node, said.to_owned())].into());
@@ -473,11 +560,10 @@ impl<E: Env> ClusterClient<E> {
                     Err(Failure::Unknown(standing("gave no answer")))
                 }
                 Ok(reply) => Ok(reply),
-                Err(_) => Err(Failure::Address(
-                    member
-                        .trouble()
-                        .map_or_else(|| format!("found no connection to {}", member.options.address), |why| why.to_string()),
-                )),
+                Err(_) => Err(Failure::Address(member.trouble().map_or_else(
+                    || format!("found no connection to {}", member.options.address),
+                    |why| why.to_string(),
+                ))),
             }
         })
     }
@@ -486,7 +572,11 @@ impl<E: Env> ClusterClient<E> {
     #[inline(never)]
     fn member(&self, who: &Who) -> Result<Arc<Member<E>>, Failure> {
         let members = self.shared.present();
-        let node = who.among(members.iter().map(|member| (member.options.node, Some(member.options.address.as_str()))))?;
+        let node = who.among(
+            members
+                .iter()
+                .map(|member| (member.options.node, Some(member.options.address.as_str()))),
+        )?;
         members.into_iter().find(|member| member.options.node == node).ok_or(Failure::Stopped)
     }
 
@@ -501,24 +591,42 @@ impl<E: Env> ClusterClient<E> {
 
     /// The id of the node at an address. A node that waits for a cluster is told of this one first.
     #[inline(never)]
-    fn newcomer<'a>(&'a self, address: &'a str, until: LocalTime) -> Boxed<'a, Result<NodeId, Failure>> {
+    fn newcomer<'a>(
+        &'a self,
+        address: &'a str,
+        until: LocalTime,
+    ) -> Boxed<'a, Result<NodeId, Failure>> {
         Box::pin(async move {
             let mut pauses = self.pauses();
             let status = self.status_of_leader(until).await?;
-            let invitation = Invitation { cluster: status.cluster, address: status.leader_address().map(str::to_owned) };
+            let invitation = Invitation {
+                cluster: status.cluster,
+                address: status.leader_address().map(str::to_owned),
+            };
             let mut is_invited = false;
             loop {
-                let question = probe(&self.shared.env, address, Some(&invitation), self.pace().of_attempts());
+                let question =
+                    probe(&self.shared.env, address, Some(&invitation), self.pace().of_attempts());
                 let answer = self.shared.in_time(until, question).await;
-                let found = match answer.map_err(|_| Failure::Address(format!("{address}: found no answer in time")))? {
-                    Ok(Respondent { cluster: Some(cluster), node }) if cluster == status.cluster => return Ok(node),
+                let found = match answer
+                    .map_err(|_| Failure::Address(format!("{address}: found no answer in time")))?
+                {
+                    Ok(Respondent { cluster: Some(cluster), node })
+                        if cluster == status.cluster =>
+                    {
+                        return Ok(node);
+                    }
                     Ok(Respondent { cluster: Some(cluster), .. }) => {
-                        let found =
-                            format!("{address}: found a member of cluster {cluster}, expected a node that belongs to none yet");
+                        let found = format!(
+                            "{address}: found a member of cluster {cluster}, expected a node that \
+                             belongs to none yet"
+                        );
                         return Err(Failure::Address(found));
                     }
                     Ok(Respondent { cluster: None, .. }) => {
-                        format!("{address}: the node there has not come to this cluster; see its log")
+                        format!(
+                            "{address}: the node there has not come to this cluster; see its log"
+                        )
                     }
                     Err(trouble) if is_invited => trouble.to_string(),
                     Err(trouble) => return Err(Failure::Address(trouble.to_string())),
@@ -535,8 +643,16 @@ impl<E: Env> ClusterClient<E> {
         Backoff::new(PAUSE_NS.0, PAUSE_NS.1, self.shared.env.entropy())
     }
 
-    async fn pause_or_give_up(&self, pauses: &mut Backoff, until: LocalTime) -> Result<(), Failure> {
-        if self.pause(pauses, until).await { Ok(()) } else { Err(Failure::OutOfTime(self.shared.standing())) }
+    async fn pause_or_give_up(
+        &self,
+        pauses: &mut Backoff,
+        until: LocalTime,
+    ) -> Result<(), Failure> {
+        if self.pause(pauses, until).await {
+            Ok(())
+        } else {
+            Err(Failure::OutOfTime(self.shared.standing()))
+        }
     }
 
     /// Waits before a repetition. Returns false at once if no time would be left for it.

@@ -1,6 +1,7 @@
 //! Commands that only the client's own member may append.
 //!
-//! Such a command is repeated only after a refusal. Its answer is lost only with the leadership, and no other member may be asked.
+//! Such a command is repeated only after a refusal. Its answer is lost only with the leadership,
+//! and no other member may be asked.
 //! Not here: the check of the fence (`queues/fence.rs`).
 
 use super::member::{Attempts, Link, Member};
@@ -17,7 +18,10 @@ const PAUSE_NS: u64 = 10_000_000;
 impl<E: Env> ClusterClient<E> {
     /// The same client of a member, with a fence. Without a term, an earlier fence stays.
     pub(in crate::server) fn fenced(&self, term: Option<Term>) -> Self {
-        Self { fence: Some(Fence { term: term.or(self.fence.unwrap_or_default().term) }), ..self.clone() }
+        Self {
+            fence: Some(Fence { term: term.or(self.fence.unwrap_or_default().term) }),
+            ..self.clone()
+        }
     }
 }
 
@@ -35,7 +39,12 @@ impl<E: Env> ClientState<E> {
         }
     }
 
-    async fn ask_own(&self, fence: Fence, until: LocalTime, request: &(dyn Fn() -> Request + Sync)) -> Result<Verdict, Failure> {
+    async fn ask_own(
+        &self,
+        fence: Fence,
+        until: LocalTime,
+        request: &(dyn Fn() -> Request + Sync),
+    ) -> Result<Verdict, Failure> {
         let Some(Member { options, link: Link::Local(_, call) }) = self.own.as_deref() else {
             unreachable!("only the client of a member gets a fence")
         };
@@ -50,7 +59,9 @@ impl<E: Env> ClientState<E> {
                 Reply::Refused(refused) => return Err(Failure::Refused(refused)),
                 // An unused session is no effect, and the next attempt tells the cause.
                 Reply::Unknown if request() == Request::Register => {}
-                Reply::Unknown => return Err(Failure::Unknown(standing("has lost its leadership"))),
+                Reply::Unknown => {
+                    return Err(Failure::Unknown(standing("has lost its leadership")));
+                }
                 reply => return Ok(Retry::default().on_response(Ok(reply))),
             }
             self.env.sleep_until(self.env.now().plus_ns(PAUSE_NS).min(until)).await;

@@ -26,18 +26,20 @@ const LOOK_NS: u64 = 1_000_000_000;
 const LOOKS_WHILE_WELL: u64 = 30;
 
 impl<E: Env> ClusterClient<E> {
-    /// Connects to the cluster at these addresses: of members, of a load balancer, or names with several addresses. The client learns
-    /// the members from it, and follows them when they change or move. It never turns to another cluster, even one with the same id.
+    /// Connects to the cluster at these addresses: of members, of a load balancer, or names with
+    /// several addresses. The client learns the members from it, and follows them when they change
+    /// or move. It never turns to another cluster, even one with the same id.
     ///
     /// # Errors
-    /// [`Failure::Address`] if members of two clusters answer, or with the trouble at each address if no member does. [`Self::new`]
-    /// connects to members of older releases.
+    /// [`Failure::Address`] if members of two clusters answer, or with the trouble at each address
+    /// if no member does. [`Self::new`] connects to members of older releases.
     pub async fn connect(env: E, addresses: impl Addresses) -> Result<Self, Failure> {
         Self::connect_to(env, addresses.into_list(), ClusterPin::default()).await
     }
 
-    /// Like [`Self::connect`], for an operator's tool. It gets one of the few connections that members reserve, so it works while
-    /// clients have taken all others. With TLS, that needs the certificate of an operator or a member.
+    /// Like [`Self::connect`], for an operator's tool. It gets one of the few connections that
+    /// members reserve, so it works while clients have taken all others. With TLS, that needs the
+    /// certificate of an operator or a member.
     ///
     /// # Errors
     /// As [`Self::connect`].
@@ -46,30 +48,56 @@ impl<E: Env> ClusterClient<E> {
     }
 
     #[inline(never)]
-    fn connect_to(env: E, addresses: Vec<String>, cluster_pin: ClusterPin) -> Boxed<'static, Result<Self, Failure>> {
+    fn connect_to(
+        env: E,
+        addresses: Vec<String>,
+        cluster_pin: ClusterPin,
+    ) -> Boxed<'static, Result<Self, Failure>> {
         Box::pin(async move {
-            let seen = probe::discover(&env, &addresses, &cluster_pin.pace, cluster_pin.is_privileged, Needed::One).await;
+            let seen = probe::discover(
+                &env,
+                &addresses,
+                &cluster_pin.pace,
+                cluster_pin.is_privileged,
+                Needed::One,
+            )
+            .await;
             let client = Self::of_sightings(&env, &seen, cluster_pin).map_err(Failure::Address)?;
             env.spawn(keep_following(Arc::downgrade(&client.shared), env.clone(), addresses));
             Ok(client)
         })
     }
 
-    /// Asks every address of every name for its status, all at the same time and whichever cluster answers. A load balancer is asked
-    /// several times, and has one result for each member that has answered.
-    pub async fn statuses_at(env: E, addresses: impl Addresses) -> Vec<(String, Result<Status, Failure>)> {
+    /// Asks every address of every name for its status, all at the same time and whichever cluster
+    /// answers. A load balancer is asked several times, and has one result for each member that has
+    /// answered.
+    pub async fn statuses_at(
+        env: E,
+        addresses: impl Addresses,
+    ) -> Vec<(String, Result<Status, Failure>)> {
         Self::statuses_with_pace(env, addresses.into_list(), &Pace::default()).await
     }
 
-    /// Like [`Self::statuses_at`]. Calls that share a pace wait no longer for a silent address than their cluster needs.
+    /// Like [`Self::statuses_at`]. Calls that share a pace wait no longer for a silent address than
+    /// their cluster needs.
     #[doc(hidden)]
-    pub async fn statuses_with_pace(env: E, names: Vec<String>, pace: &Pace) -> Vec<(String, Result<Status, Failure>)> {
+    pub async fn statuses_with_pace(
+        env: E,
+        names: Vec<String>,
+        pace: &Pace,
+    ) -> Vec<(String, Result<Status, Failure>)> {
         let all = probe::statuses(&env, &names, pace).await;
-        all.into_iter().map(|(address, status)| (address, status.map_err(Failure::Address))).collect()
+        all.into_iter()
+            .map(|(address, status)| (address, status.map_err(Failure::Address)))
+            .collect()
     }
 
     /// A client of the one cluster that has answered.
-    pub(in crate::server) fn of_sightings(env: &E, seen: &[Sighting], cluster_pin: ClusterPin) -> Result<Self, String> {
+    pub(in crate::server) fn of_sightings(
+        env: &E,
+        seen: &[Sighting],
+        cluster_pin: ClusterPin,
+    ) -> Result<Self, String> {
         let answers = probe::answers(seen);
         if let Some(split) = cluster_pin::split(&answers) {
             return Err(format!("{split}; give the addresses of one cluster only"));
@@ -82,14 +110,21 @@ impl<E: Env> ClusterClient<E> {
                 troubles.join("; ")
             });
         };
-        let mut entrances =
-            Vec::from_iter(seen.iter().filter(|seen| seen.is_detour() && !mutant!(BalancerUnused)).map(|seen| seen.name.clone()));
+        let mut entrances = Vec::from_iter(
+            seen.iter()
+                .filter(|seen| seen.is_detour() && !mutant!(BalancerUnused))
+                .map(|seen| seen.name.clone()),
+        );
         entrances.dedup();
         let cluster_pin = Arc::new(cluster_pin.through(entrances));
         status.origin.into_iter().for_each(|origin| _ = cluster_pin.origin.set(origin));
         let first = Member::connect(
             env,
-            Options::new(status.cluster, status.id, cluster_pin::address_of(status).unwrap_or(reached)),
+            Options::new(
+                status.cluster,
+                status.id,
+                cluster_pin::address_of(status).unwrap_or(reached),
+            ),
             &cluster_pin,
         );
         let client = Self::of_members(env.clone(), cluster_pin, vec![first], SESSIONS_MAX);
@@ -97,8 +132,14 @@ impl<E: Env> ClusterClient<E> {
         Ok(client)
     }
 
-    /// A client within a member's process. That member's [status](Self::follow) tells it the others.
-    pub(in crate::server) fn within_member(env: E, options: Options, scale: Scale, call: Local) -> Self {
+    /// A client within a member's process. That member's [status](Self::follow) tells it the
+    /// others.
+    pub(in crate::server) fn within_member(
+        env: E,
+        options: Options,
+        scale: Scale,
+        call: Local,
+    ) -> Self {
         let own = Arc::new(Member { options, link: Link::Local(env.clone(), call) });
         Self::of_members(env, ClusterPin::of_member(scale).into(), vec![own], SESSIONS_MAX)
     }
@@ -134,7 +175,11 @@ pub trait Addresses {
 
 impl Addresses for &str {
     fn into_list(self) -> Vec<String> {
-        self.split(',').map(str::trim).filter(|address| !address.is_empty()).map(str::to_owned).collect()
+        self.split(',')
+            .map(str::trim)
+            .filter(|address| !address.is_empty())
+            .map(str::to_owned)
+            .collect()
     }
 }
 
@@ -180,33 +225,47 @@ impl<T: AsRef<str>> Addresses for Option<T> {
     }
 }
 
-/// Looks at the members now and then, until the client is dropped. The pauses double while a member stays away and no call needs it.
+/// Looks at the members now and then, until the client is dropped. The pauses double while a member
+/// stays away and no call needs it.
 async fn keep_following<E: Env>(client: Weak<ClientState<E>>, env: E, first: Vec<String>) {
     let (mut lost_before, mut looks_alike) = (Vec::new(), 0_u64);
     for look in 1_u64.. {
         env.sleep_until(env.now().plus_ns(LOOK_NS)).await;
-        let Some((members, cluster_pin)) = client.upgrade().map(|client| (client.present(), Arc::clone(&client.cluster_pin)))
+        let Some((members, cluster_pin)) =
+            client.upgrade().map(|client| (client.present(), Arc::clone(&client.cluster_pin)))
         else {
             return;
         };
-        let lost = Vec::from_iter(members.iter().filter(|member| member.is_lost()).map(|member| member.options.node));
-        let missed = members.iter().filter(|member| member.was_missed() && member.is_lost()).count();
+        let lost = Vec::from_iter(
+            members.iter().filter(|member| member.is_lost()).map(|member| member.options.node),
+        );
+        let missed =
+            members.iter().filter(|member| member.was_missed() && member.is_lost()).count();
         looks_alike = if lost == lost_before { looks_alike + 1 } else { 1 };
-        let is_due = missed > 0 || !lost.is_empty() && looks_alike.is_power_of_two() || look.is_multiple_of(LOOKS_WHILE_WELL);
+        let is_due = missed > 0
+            || !lost.is_empty() && looks_alike.is_power_of_two()
+            || look.is_multiple_of(LOOKS_WHILE_WELL);
         lost_before = lost;
         if !is_due {
             continue;
         }
 
-        let question = Question::for_status(cluster_pin.pace.of_attempts(), cluster_pin.is_privileged);
+        let question =
+            Question::for_status(cluster_pin.pace.of_attempts(), cluster_pin.is_privileged);
         // A node that has replaced a member often has its address.
-        let addresses = Vec::from_iter(members.into_iter().map(|member| member.options.address.clone()));
-        let names = Vec::from_iter(BTreeSet::from_iter(addresses.into_iter().chain(first.iter().cloned())));
+        let addresses =
+            Vec::from_iter(members.into_iter().map(|member| member.options.address.clone()));
+        let names =
+            Vec::from_iter(BTreeSet::from_iter(addresses.into_iter().chain(first.iter().cloned())));
         let seen = probe::survey(&env, &names, &Question { samples: 0, ..question }).await;
         let Some(client) = client.upgrade() else { return };
         let ours = Vec::from_iter(seen.iter().filter(|seen| client.is_own(seen)).cloned());
-        let has_leader = |seen: &Sighting| seen.status().is_ok_and(|status| status.leader.is_some());
-        client.last_applied.sees_successor.store(ours.is_empty() && seen.iter().any(has_leader), Ordering::Relaxed);
+        let has_leader =
+            |seen: &Sighting| seen.status().is_ok_and(|status| status.leader.is_some());
+        client
+            .last_applied
+            .sees_successor
+            .store(ours.is_empty() && seen.iter().any(has_leader), Ordering::Relaxed);
         if let Some((reached, status)) = probe::best(&probe::answers(&ours)) {
             client.follow(status, Some(reached));
         }
@@ -217,10 +276,17 @@ impl<E: Env> ClientState<E> {
     /// Returns whether a member of this client's cluster has answered.
     fn is_own(&self, seen: &Sighting) -> bool {
         let members = lock(&self.members);
-        let (Ok(card), Ok(status), Some(first)) = (&seen.card, seen.status(), members.first()) else { return false };
+        let (Ok(card), Ok(status), Some(first)) = (&seen.card, seen.status(), members.first())
+        else {
+            return false;
+        };
         let is_known = |node| members.iter().any(|member| member.options.node == node);
-        cluster_pin::is_kin(first.options.cluster, self.cluster_pin.origin.get().copied(), is_known, status)
-            && self.cluster_pin.admits(card.node, card.boot, &card.told)
+        cluster_pin::is_kin(
+            first.options.cluster,
+            self.cluster_pin.origin.get().copied(),
+            is_known,
+            status,
+        ) && self.cluster_pin.admits(card.node, card.boot, &card.told)
     }
 
     /// The members that are not gone.
@@ -228,15 +294,17 @@ impl<E: Env> ClientState<E> {
         lock(&self.members).iter().filter(|member| !member.is_gone()).cloned().collect()
     }
 
-    /// Takes the members from a status. Its sender has answered at `reached`, which may be a load balancer. So that
-    /// address counts only if the sender tells none, as a plain server does.
+    /// Takes the members from a status. Its sender has answered at `reached`, which may be a load
+    /// balancer. So that address counts only if the sender tells none, as a plain server does.
     pub(super) fn follow(&self, status: &Status, reached: Option<&str>) {
         // A node that catches up goes through the members of the past.
         if status.member(status.id).is_none() && !status.is_removed {
             return;
         }
         for member in &status.members {
-            if let Some(address) = member.address.as_deref().or(reached.filter(|_| member.id == status.id)) {
+            if let Some(address) =
+                member.address.as_deref().or(reached.filter(|_| member.id == status.id))
+            {
                 self.know(member.id, address);
             }
         }
@@ -247,15 +315,23 @@ impl<E: Env> ClientState<E> {
 
     pub(super) fn know(&self, node: NodeId, address: &str) {
         let (mut route, mut members) = (lock(&self.route), lock(&self.members));
-        let Some(first) = members.first().filter(|_| members.iter().any(|member| !member.is_gone())) else { return };
+        let Some(first) =
+            members.first().filter(|_| members.iter().any(|member| !member.is_gone()))
+        else {
+            return;
+        };
         let options = Options { node, address: address.to_owned(), ..first.options.clone() };
         match members.iter_mut().find(|member| member.options.node == node) {
-            Some(known) if matches!(known.link, Link::Local(..)) || known.options.address == address && !known.is_gone() => {
+            Some(known)
+                if matches!(known.link, Link::Local(..))
+                    || known.options.address == address && !known.is_gone() =>
+            {
                 return;
             }
             Some(known) => {
                 let own = self.own.clone().filter(|own| own.options.node == node);
-                *known = own.unwrap_or_else(|| Member::connect(&self.env, options, &self.cluster_pin));
+                *known =
+                    own.unwrap_or_else(|| Member::connect(&self.env, options, &self.cluster_pin));
             }
             None => {
                 members.push(Member::connect(&self.env, options, &self.cluster_pin));
@@ -266,7 +342,10 @@ impl<E: Env> ClientState<E> {
     }
 
     fn forget(&self, is_gone: impl Fn(NodeId) -> bool) {
-        for member in lock(&self.members).iter_mut().filter(|member| !member.is_gone() && is_gone(member.options.node)) {
+        for member in lock(&self.members)
+            .iter_mut()
+            .filter(|member| !member.is_gone() && is_gone(member.options.node))
+        {
             *member = Arc::new(Member { options: member.options.clone(), link: Link::Gone });
         }
     }

@@ -13,7 +13,8 @@ use crate::server::queues::fence::Fence;
 use crate::types::NodeId;
 
 /// Hands a request to a server in this process. Returns `None` if that server has ended.
-pub(in crate::server) type Local = Box<dyn Fn(Request, Option<Fence>) -> Option<Boxed<'static, Reply>> + Send + Sync>;
+pub(in crate::server) type Local =
+    Box<dyn Fn(Request, Option<Fence>) -> Option<Boxed<'static, Reply>> + Send + Sync>;
 
 /// The attempts of one query that may still get an answer.
 pub(super) type Attempts = BTreeMap<NodeId, Pending>;
@@ -33,7 +34,14 @@ pub(super) enum Link<E: Env> {
 
 impl<E: Env> Member<E> {
     pub fn connect(env: &E, options: Options, cluster_pin: &Arc<ClusterPin>) -> Arc<Self> {
-        Arc::new(Self { link: Link::Remote(Client::bound(env.clone(), options.clone(), Arc::clone(cluster_pin))), options })
+        Arc::new(Self {
+            link: Link::Remote(Client::bound(
+                env.clone(),
+                options.clone(),
+                Arc::clone(cluster_pin),
+            )),
+            options,
+        })
     }
 
     pub const fn is_gone(&self) -> bool {
@@ -58,16 +66,27 @@ impl<E: Env> Member<E> {
         matches!(&self.link, Link::Remote(client) if client.was_missed())
     }
 
-    /// Makes one attempt. A query is sent only once over a connection: a member answers each one, and copies would only queue behind
-    /// it. Other requests are sent again, because their way through the log may lose them.
-    pub async fn ask(&self, request: Request, timeout_ns: u64, earlier: &mut Attempts) -> Result<Reply, Unanswered> {
+    /// Makes one attempt. A query is sent only once over a connection: a member answers each one,
+    /// and copies would only queue behind it. Other requests are sent again, because their way
+    /// through the log may lose them.
+    pub async fn ask(
+        &self,
+        request: Request,
+        timeout_ns: u64,
+        earlier: &mut Attempts,
+    ) -> Result<Reply, Unanswered> {
         let is_query = matches!(
             request,
-            Request::Query { .. } | Request::LeaseQuery { .. } | Request::FollowerQuery { .. } | Request::LocalQuery { .. }
+            Request::Query { .. }
+                | Request::LeaseQuery { .. }
+                | Request::FollowerQuery { .. }
+                | Request::LocalQuery { .. }
         );
         match &self.link {
             Link::Remote(client) if is_query => {
-                client.ask_or_wait(request, timeout_ns, earlier.entry(self.options.node).or_default()).await
+                client
+                    .ask_or_wait(request, timeout_ns, earlier.entry(self.options.node).or_default())
+                    .await
             }
             Link::Remote(client) => client.ask(request, timeout_ns).await,
             Link::Local(env, call) => {

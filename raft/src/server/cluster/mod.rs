@@ -1,4 +1,5 @@
-//! A client of the whole cluster. It finds the leader, repeats requests if that is safe, and has each command carried out once.
+//! A client of the whole cluster. It finds the leader, repeats requests if that is safe, and has
+//! each command carried out once.
 //!
 //! ```
 //! # use std::time::Duration;
@@ -20,7 +21,9 @@
 //! # let folder = std::env::temp_dir().join(format!("squall-doc-cluster-{}", std::process::id()));
 //! # let opened = Folder::open(&folder)?;
 //! # let me = NodeId(1);
-//! # let raft = Config { initialize: true, ..Config::new(ClusterId(7), me, Configuration::of_voters([me])?) };
+//! # let raft = Config {
+//! #     initialize: true, ..Config::new(ClusterId(7), me, Configuration::of_voters([me])?)
+//! # };
 //! # let config = ServerConfig {
 //! #     limits: Limits::for_config(&raft),
 //! #     boot: opened.boot,
@@ -43,11 +46,12 @@
 //! # }
 //! ```
 //!
-//! The future of a command or query may be dropped at any time. A command that was given up, by a drop or at its
-//! deadline, may still take effect. If commands are sent one after the other, it does so before the next one or never.
+//! The future of a command or query may be dropped at any time. A command that was given up, by a
+//! drop or at its deadline, may still take effect. If commands are sent one after the other, it
+//! does so before the next one or never.
 //!
-//! Not here: connections ([`super::client`]). Read next: `route` for the choice of a member, `retry` for the meaning of
-//! answers, `window` for the numbers of commands.
+//! Not here: connections ([`super::client`]). Read next: `route` for the choice of a member,
+//! `retry` for the meaning of answers, `window` for the numbers of commands.
 
 mod admin;
 
@@ -98,11 +102,12 @@ use crate::membership::ChangeError;
 use crate::node::request::{Refused, Reply, Request};
 use crate::types::{ClusterId, LocalTime, LogIndex, NodeId};
 
-/// Commands in flight at the same time. More commands wait. The value is half of what the numbers of a session allow, so that a slow
-/// command seldom delays the others.
+/// Commands in flight at the same time. More commands wait. The value is half of what the numbers
+/// of a session allow, so that a slow command seldom delays the others.
 const COMMANDS_MAX: usize = 64;
 
-/// The most sessions of a client that [connects](ClusterClient::connect). It opens another one only while all others are full.
+/// The most sessions of a client that [connects](ClusterClient::connect). It opens another one only
+/// while all others are full.
 const SESSIONS_MAX: usize = 8;
 
 /// Time limit for a request, unless [`ClusterClient::within`] sets another one.
@@ -111,8 +116,8 @@ const TIMEOUT_NS: u64 = 10_000_000_000;
 /// The [`Standing`] of a leader without room for a request.
 const BUSY: &str = "refuses (Busy)";
 
-/// The reason why a request has no answer. A command may have taken effect only after [`Self::Unknown`], and has
-/// done so after [`Self::Answer`].
+/// The reason why a request has no answer. A command may have taken effect only after
+/// [`Self::Unknown`], and has done so after [`Self::Answer`].
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum Failure {
@@ -122,10 +127,12 @@ pub enum Failure {
     /// Time ran out, and the request had no effect.
     #[error("found no leader in time, and the request had no effect; {0}")]
     OutOfTime(Standing),
-    /// Time ran out, or the session expired, while an answer was missing. The request may have taken effect.
+    /// Time ran out, or the session expired, while an answer was missing. The request may have
+    /// taken effect.
     #[error("nobody can tell whether the request took effect; {0}")]
     Unknown(Standing),
-    /// Other members or programs answer at all addresses, so waiting does not help. The request had no effect.
+    /// Other members or programs answer at all addresses, so waiting does not help. The request had
+    /// no effect.
     #[error("found no member of the cluster, and the request had no effect; {0}")]
     NoMember(Standing),
     /// The members stay as they are.
@@ -140,7 +147,8 @@ pub enum Failure {
     /// The node that the call needs is not at its address. It had no effect.
     #[error("{0}")]
     Address(String),
-    /// The command cannot be encoded, or the state machine does not answer it as a query. It had no effect.
+    /// The command cannot be encoded, or the state machine does not answer it as a query. It had no
+    /// effect.
     #[error("{0}")]
     Invalid(String),
     /// The command took effect, and its answer cannot be encoded or decoded.
@@ -151,8 +159,8 @@ pub enum Failure {
     Stopped,
     /// This member was removed from the cluster. The call had no effect.
     #[error(
-        "this member was removed from the cluster; if `squallctl status` shows a leader among the others, move its folder \
-         aside, and it joins as a new member"
+        "this member was removed from the cluster; if `squallctl status` shows a leader among the \
+         others, move its folder aside, and it joins as a new member"
     )]
     Removed,
     /// This member has halted, and only a new start helps. The call had no effect.
@@ -161,17 +169,20 @@ pub enum Failure {
 }
 
 impl Failure {
-    /// Returns whether nobody can tell if the call took effect. To repeat it as a new call may then carry it out twice.
+    /// Returns whether nobody can tell if the call took effect. To repeat it as a new call may then
+    /// carry it out twice.
     #[must_use]
     pub const fn is_unknown(&self) -> bool {
         matches!(self, Self::Unknown(_))
     }
 
-    /// Returns whether this is [`Self::OutOfTime`], and the leader's last answer was that it had no room. After any other
-    /// `OutOfTime` of a command, no leader has answered.
+    /// Returns whether this is [`Self::OutOfTime`], and the leader's last answer was that it had no
+    /// room. After any other `OutOfTime` of a command, no leader has answered.
     #[must_use]
     pub fn is_busy(&self) -> bool {
-        matches!(self, Self::OutOfTime(Standing(members)) if members.values().any(|said| said == BUSY))
+        matches!(
+            self, Self::OutOfTime(Standing(members)) if members.values().any(|said| said == BUSY)
+        )
     }
 }
 
@@ -190,7 +201,8 @@ impl fmt::Display for Standing {
     }
 }
 
-/// A client of a cluster. Clones are cheap, and share the connections, the session and the knowledge about the leader.
+/// A client of a cluster. Clones are cheap, and share the connections, the session and the
+/// knowledge about the leader.
 pub struct ClusterClient<E: Env> {
     shared: Arc<ClientState<E>>,
     /// `None` for the default.
@@ -208,7 +220,8 @@ impl<E: Env> Clone for ClusterClient<E> {
 struct ClientState<E: Env> {
     env: E,
     cluster_pin: Arc<ClusterPin>,
-    /// In the order of the route. They are only added to. This lock is taken after that of the route.
+    /// In the order of the route. They are only added to. This lock is taken after that of the
+    /// route.
     members: Mutex<Vec<Arc<Member<E>>>>,
     /// The member in this process. It stays here while the route lacks it, as during its join.
     own: Option<Arc<Member<E>>>,
@@ -233,11 +246,12 @@ struct Session {
 }
 
 impl<E: Env> ClusterClient<E> {
-    /// Begins to connect to these members, in tasks of `env`. With [`Native`](super::native::Native), call it inside of a
-    /// runtime.
+    /// Begins to connect to these members, in tasks of `env`. With
+    /// [`Native`](super::native::Native), call it inside of a runtime.
     #[must_use]
     pub fn new(env: E, cluster: ClusterId, addresses: &BTreeMap<NodeId, String>) -> Self {
-        let connections = addresses.iter().map(|(node, address)| Options::new(cluster, *node, address.as_str()));
+        let connections =
+            addresses.iter().map(|(node, address)| Options::new(cluster, *node, address.as_str()));
         Self::bound(env, ClusterPin::default(), connections.collect())
     }
 
@@ -247,12 +261,20 @@ impl<E: Env> ClusterClient<E> {
         Self::bound(env, ClusterPin::with_fixed_options(), connections.into_iter().collect())
     }
 
-    /// A client of one member, with a connection of its own. It has this client's pace, and its right to a reserved place.
+    /// A client of one member, with a connection of its own. It has this client's pace, and its
+    /// right to a reserved place.
     #[doc(hidden)]
     #[must_use]
     pub fn of_one(&self, node: NodeId, address: &str) -> Self {
-        let cluster_pin = ClusterPin::new(Pace::known(self.pace().of_limits()), self.shared.cluster_pin.is_privileged);
-        Self::bound(self.env().clone(), cluster_pin, vec![Options::new(self.cluster(), node, address)])
+        let cluster_pin = ClusterPin::new(
+            Pace::known(self.pace().of_limits()),
+            self.shared.cluster_pin.is_privileged,
+        );
+        Self::bound(
+            self.env().clone(),
+            cluster_pin,
+            vec![Options::new(self.cluster(), node, address)],
+        )
     }
 
     /// Lets the default times of code on top of this client grow as its own do.
@@ -264,12 +286,20 @@ impl<E: Env> ClusterClient<E> {
 
     fn bound(env: E, cluster_pin: ClusterPin, connections: Vec<Options>) -> Self {
         let cluster_pin = Arc::new(cluster_pin);
-        let members = connections.into_iter().map(|options| Member::connect(&env, options, &cluster_pin)).collect();
+        let members = connections
+            .into_iter()
+            .map(|options| Member::connect(&env, options, &cluster_pin))
+            .collect();
         Self::of_members(env, cluster_pin, members, 1)
     }
 
     #[inline(never)]
-    fn of_members(env: E, cluster_pin: Arc<ClusterPin>, members: Vec<Arc<Member<E>>>, sessions: usize) -> Self {
+    fn of_members(
+        env: E,
+        cluster_pin: Arc<ClusterPin>,
+        members: Vec<Arc<Member<E>>>,
+        sessions: usize,
+    ) -> Self {
         let session = |_| Session {
             window: Mutex::default(),
             ended: Notify::new(),
@@ -292,13 +322,14 @@ impl<E: Env> ClusterClient<E> {
         Self { shared: Arc::new(shared), timeout: None, reading: Reading::default(), fence: None }
     }
 
-    /// The first bytes of typed commands, if the cluster knows their state machine by a former name.
+    /// The first bytes of typed commands, if the cluster knows their state machine by a former
+    /// name.
     pub(in crate::server) fn name_tag(&self) -> &OnceLock<[u8; 4]> {
         &self.shared.name_tag
     }
 
-    /// The same client with another time limit. Each request has an answer or fails within this time. Default 10 s, or ten
-    /// longest election timeouts if that is more.
+    /// The same client with another time limit. Each request has an answer or fails within this
+    /// time. Default 10 s, or ten longest election timeouts if that is more.
     #[must_use]
     pub fn within(&self, timeout: Duration) -> Self {
         Self { timeout: Some(timeout), ..self.clone() }
@@ -312,17 +343,24 @@ impl<E: Env> ClusterClient<E> {
         self.command_at(command).await.map(|(_, output)| output)
     }
 
-    /// As [`Self::command`]. Returns the index of the command's entry in the log, too: a [local query](Self::local_query) reflects the
-    /// command if its index is at least as high.
+    /// As [`Self::command`]. Returns the index of the command's entry in the log, too: a [local
+    /// query](Self::local_query) reflects the command if its index is at least as high.
     ///
     /// # Errors
     /// See [`Failure`].
-    pub async fn command_at(&self, command: impl Into<Bytes>) -> Result<(LogIndex, Bytes), Failure> {
+    pub async fn command_at(
+        &self,
+        command: impl Into<Bytes>,
+    ) -> Result<(LogIndex, Bytes), Failure> {
         self.command_since(command.into(), self.env().now()).await
     }
 
     #[inline(never)]
-    fn command_since(&self, command: Bytes, began: LocalTime) -> Boxed<'_, Result<(LogIndex, Bytes), Failure>> {
+    fn command_since(
+        &self,
+        command: Bytes,
+        began: LocalTime,
+    ) -> Boxed<'_, Result<(LogIndex, Bytes), Failure>> {
         Box::pin(async move {
             let (shared, at) = (&self.shared, self.shared.free_session());
             let own = &shared.sessions[at];
@@ -337,12 +375,18 @@ impl<E: Env> ClusterClient<E> {
                 let Number { session, sequence } = held.number;
                 let request = || {
                     let first_outstanding = lock(&own.window).first_awaited(held.number);
-                    Request::Command { session, sequence, first_outstanding, command: command.clone() }
+                    Request::Command {
+                        session,
+                        sequence,
+                        first_outstanding,
+                        command: command.clone(),
+                    }
                 };
                 match shared.propose(self.fence, self.deadline_since(began), &request).await? {
                     Verdict::Reopen => lock(&own.window).close(session),
                     Verdict::Done(Reply::Applied { index, output }) => return Ok((index, output)),
-                    // No member gives such an answer to a command. The command may have taken effect, so it is not repeated.
+                    // No member gives such an answer to a command. The command may have taken
+                    // effect, so it is not repeated.
                     Verdict::Done(_) => return Err(Failure::Unknown(shared.standing())),
                     _ => {}
                 }
@@ -350,7 +394,8 @@ impl<E: Env> ClusterClient<E> {
         })
     }
 
-    /// Asks the state machine for its present state. That includes every command that has been answered, to any client.
+    /// Asks the state machine for its present state. That includes every command that has been
+    /// answered, to any client.
     ///
     /// # Errors
     /// See [`Failure`].
@@ -367,14 +412,24 @@ impl<E: Env> ClusterClient<E> {
     }
 
     #[inline(never)]
-    fn query_since(&self, query: Bytes, began: LocalTime) -> Boxed<'_, Result<(LogIndex, Bytes), Failure>> {
+    fn query_since(
+        &self,
+        query: Bytes,
+        began: LocalTime,
+    ) -> Boxed<'_, Result<(LogIndex, Bytes), Failure>> {
         Box::pin(async move {
             let request = || self.reading.request(query.clone());
             let earlier = &mut Attempts::new();
             if self.reading == Reading::AnyMember
                 && let Ok(Reply::Answered { applied, output }) = self
                     .shared
-                    .ask_member(self.shared.next_turn(), self.shared.attempt_ns(), self.deadline_since(began), request(), earlier)
+                    .ask_member(
+                        self.shared.next_turn(),
+                        self.shared.attempt_ns(),
+                        self.deadline_since(began),
+                        request(),
+                        earlier,
+                    )
                     .await
             {
                 return Ok((applied, output));
@@ -383,10 +438,15 @@ impl<E: Env> ClusterClient<E> {
                 let until = self.deadline_since(began);
                 let answer = self.shared.ask(until, &request, earlier).await;
                 match answer {
-                    Ok(Verdict::Done(Reply::Answered { applied, output })) => return Ok((applied, output)),
-                    Err(Failure::OutOfTime(_) | Failure::Unknown(_)) if self.deadline_since(began) > until => {}
-                    // A query has no effect, so a new request may tell a refusal that an unanswered attempt has hidden.
-                    Err(Failure::Unknown(_)) if self.shared.env.now() < until && !self.shared.is_nobody_there() => {}
+                    Ok(Verdict::Done(Reply::Answered { applied, output })) => {
+                        return Ok((applied, output));
+                    }
+                    Err(Failure::OutOfTime(_) | Failure::Unknown(_))
+                        if self.deadline_since(began) > until => {}
+                    // A query has no effect, so a new request may tell a refusal that an unanswered
+                    // attempt has hidden.
+                    Err(Failure::Unknown(_))
+                        if self.shared.env.now() < until && !self.shared.is_nobody_there() => {}
                     Err(Failure::Unknown(standing)) => return Err(Failure::OutOfTime(standing)),
                     Err(failure) => return Err(failure),
                     Ok(_) => {}
@@ -407,11 +467,14 @@ impl<E: Env> ClusterClient<E> {
         lock(&self.shared.route).leader()
     }
 
-    /// Members that cannot be connected to at present, and the reason: a wrong address, another cluster, or a server that
-    /// is down.
+    /// Members that cannot be connected to at present, and the reason: a wrong address, another
+    /// cluster, or a server that is down.
     #[must_use]
     pub fn troubles(&self) -> BTreeMap<NodeId, Trouble> {
-        lock(&self.shared.members).iter().filter_map(|member| Some((member.options.node, member.trouble()?))).collect()
+        lock(&self.shared.members)
+            .iter()
+            .filter_map(|member| Some((member.options.node, member.trouble()?)))
+            .collect()
     }
 
     /// The environment of the client, for the clock and the tasks of code on top of it.
@@ -454,12 +517,21 @@ impl<E: Env> ClientState<E> {
 
     /// The position of the first session with a free place. While all are full, they take turns.
     fn free_session(&self) -> usize {
-        let has_place = |session: &Session| self.sessions.len() == 1 || session.places.available_permits() > 0;
-        self.sessions.iter().position(has_place).unwrap_or_else(|| self.next_turn() % self.sessions.len())
+        let has_place =
+            |session: &Session| self.sessions.len() == 1 || session.places.available_permits() > 0;
+        self.sessions
+            .iter()
+            .position(has_place)
+            .unwrap_or_else(|| self.next_turn() % self.sessions.len())
     }
 
     /// Takes a number for a command. Opens the session first if it is not open.
-    async fn number(self: &Arc<Self>, at: usize, fence: Option<Fence>, until: LocalTime) -> Result<Held<'_>, Failure> {
+    async fn number(
+        self: &Arc<Self>,
+        at: usize,
+        fence: Option<Fence>,
+        until: LocalTime,
+    ) -> Result<Held<'_>, Failure> {
         let session = &self.sessions[at];
         loop {
             let ended = session.ended.notified();
@@ -468,7 +540,8 @@ impl<E: Env> ClientState<E> {
                 Ok(number) => return Ok(Held { session, number }),
                 Err(NoNumber::Full) => self.in_time(until, ended).await?,
                 Err(NoNumber::NoSession) => {
-                    // All callers wait for the first one, which may not be polled for long. So a task does its work.
+                    // All callers wait for the first one, which may not be polled for long. So a
+                    // task does its work.
                     let (this, (mut tell, opened)) = (Arc::clone(self), oneshot::channel());
                     self.env.spawn(async move {
                         let result = tokio::select! {
@@ -485,11 +558,18 @@ impl<E: Env> ClientState<E> {
     }
 
     /// Opens a session for all callers. If the first caller gives up, the next one opens it.
-    async fn open_session(&self, session: &Session, fence: Option<Fence>, until: LocalTime) -> Result<(), Failure> {
+    async fn open_session(
+        &self,
+        session: &Session,
+        fence: Option<Fence>,
+        until: LocalTime,
+    ) -> Result<(), Failure> {
         let _opening = self.in_time(until, session.opening.lock()).await?;
         while !lock(&session.window).is_open() {
             match self.propose(fence, until, &|| Request::Register).await {
-                Ok(Verdict::Done(Reply::Registered { session: id })) => lock(&session.window).open(id),
+                Ok(Verdict::Done(Reply::Registered { session: id })) => {
+                    lock(&session.window).open(id)
+                }
                 // An unused session counts as no effect.
                 Err(Failure::Unknown(standing)) => return Err(Failure::OutOfTime(standing)),
                 Err(failure) => return Err(failure),
@@ -499,7 +579,8 @@ impl<E: Env> ClientState<E> {
         Ok(())
     }
 
-    /// Asks one member after the other until one has an answer, or until the request needs another number.
+    /// Asks one member after the other until one has an answer, or until the request needs another
+    /// number.
     async fn ask(
         &self,
         until: LocalTime,
@@ -523,14 +604,22 @@ impl<E: Env> ClientState<E> {
             if now >= until {
                 let standing = self.standing();
                 let is_unknown = retry.is_uncertain() && !mutant!(TimeoutMeansNoEffect);
-                return Err(if is_unknown { Failure::Unknown(standing) } else { Failure::OutOfTime(standing) });
+                return Err(if is_unknown {
+                    Failure::Unknown(standing)
+                } else {
+                    Failure::OutOfTime(standing)
+                });
             }
             let next = lock(&self.route).next(now);
             let at = match next {
                 Next::Ask(at) => at,
                 Next::Wait(_) if self.is_nobody_there() => {
                     let standing = self.standing();
-                    return Err(if retry.is_uncertain() { Failure::Unknown(standing) } else { Failure::NoMember(standing) });
+                    return Err(if retry.is_uncertain() {
+                        Failure::Unknown(standing)
+                    } else {
+                        Failure::NoMember(standing)
+                    });
                 }
                 Next::Wait(at) => {
                     tokio::select! {
@@ -568,7 +657,8 @@ impl<E: Env> ClientState<E> {
         }
     }
 
-    /// Connects to a leader that has joined later, at its address in the log of the member that has named it.
+    /// Connects to a leader that has joined later, at its address in the log of the member that has
+    /// named it.
     async fn find(&self, leader: NodeId, asked: &Member<E>, until: LocalTime) {
         let is_known = || self.present().iter().any(|member| member.options.node == leader);
         if is_known() {
@@ -582,8 +672,13 @@ impl<E: Env> ClientState<E> {
         }
     }
 
-    /// Waits for a future until the deadline. Nothing was sent yet, so a timeout means that there was no effect.
-    async fn in_time<T>(&self, until: LocalTime, future: impl Future<Output = T>) -> Result<T, Failure> {
+    /// Waits for a future until the deadline. Nothing was sent yet, so a timeout means that there
+    /// was no effect.
+    async fn in_time<T>(
+        &self,
+        until: LocalTime,
+        future: impl Future<Output = T>,
+    ) -> Result<T, Failure> {
         tokio::select! {
             biased;
             ended = future => Ok(ended),
@@ -593,9 +688,13 @@ impl<E: Env> ClientState<E> {
 
     /// Returns whether another member or program answers at every address, or denies the handshake.
     fn is_nobody_there(&self) -> bool {
-        lock(&self.members)
-            .iter()
-            .all(|member| member.is_gone() || matches!(member.trouble(), Some(Trouble::Stranger { .. } | Trouble::Denied { .. })))
+        lock(&self.members).iter().all(|member| {
+            member.is_gone()
+                || matches!(
+                    member.trouble(),
+                    Some(Trouble::Stranger { .. } | Trouble::Denied { .. })
+                )
+        })
     }
 
     #[inline(never)]
@@ -606,7 +705,9 @@ impl<E: Env> ClientState<E> {
             (None, Some(Refused::NotLeader { leader: Some(leader) })) if !route.knows(leader) => {
                 format!("follows member {leader}, expected its address, too")
             }
-            (None, Some(Refused::NotLeader { leader: Some(leader) })) => format!("follows member {leader}"),
+            (None, Some(Refused::NotLeader { leader: Some(leader) })) => {
+                format!("follows member {leader}")
+            }
             (None, Some(Refused::NotLeader { leader: None })) => "knows no leader".to_owned(),
             (None, Some(Refused::Busy)) => BUSY.to_owned(),
             (None, Some(refused)) => format!("refuses ({refused:?})"),

@@ -1,7 +1,9 @@
-//! The meaning of an answer for the caller. The request took effect, it certainly did not, or nobody can tell.
+//! The meaning of an answer for the caller. The request took effect, it certainly did not, or
+//! nobody can tell.
 //!
-//! The answer to one attempt says nothing about an earlier attempt without an answer. So a request remembers whether any attempt may
-//! have taken effect. From then on, only the state machine's answer is definite.
+//! The answer to one attempt says nothing about an earlier attempt without an answer. So a request
+//! remembers whether any attempt may have taken effect. From then on, only the state machine's
+//! answer is definite.
 //!
 //! Not here: the choice of the member to ask ([`super::route`]).
 
@@ -10,18 +12,19 @@ use crate::server::client::Unanswered;
 use crate::server::pace::Pace;
 use crate::types::LocalTime;
 
-/// The time that the first attempt waits for its answer before another member is asked. Each attempt without an answer
-/// doubles it. Otherwise repeated requests would overload a slow cluster.
+/// The time that the first attempt waits for its answer before another member is asked. Each
+/// attempt without an answer doubles it. Otherwise repeated requests would overload a slow cluster.
 const TIMEOUT_NS: u64 = 500_000_000;
 
-/// An attempt at a membership change waits for at least so many latencies. A change has up to three commits, and a wait for its
-/// members.
+/// An attempt at a membership change waits for at least so many latencies. A change has up to three
+/// commits, and a wait for its members.
 const CHANGE_LATENCIES: u64 = 8;
 
 const DOUBLINGS_MAX: u32 = 5;
 
-/// The answers [`Reply::Unknown`] after which a request is repeated at once. Changes of the leader cause a few. More of them mean
-/// that the request itself is the cause, as when its answer is too long for a message.
+/// The answers [`Reply::Unknown`] after which a request is repeated at once. Changes of the leader
+/// cause a few. More of them mean that the request itself is the cause, as when its answer is too
+/// long for a message.
 const PROMPT_REPEATS: u32 = 3;
 
 /// The first pause after them. Each further one doubles it.
@@ -76,12 +79,24 @@ impl Retry {
         pace.of_attempts().ns(TIMEOUT_NS << self.unanswered.min(DOUBLINGS_MAX)).max(least_ns)
     }
 
-    /// Measures the latency of a commit. A repetition may share the commit of the first attempt, so it counts from there.
-    pub(super) fn measure(&mut self, pace: &Pace, asked_at: LocalTime, now: LocalTime, answer: &Result<Reply, Unanswered>) {
+    /// Measures the latency of a commit. A repetition may share the commit of the first attempt, so
+    /// it counts from there.
+    pub(super) fn measure(
+        &mut self,
+        pace: &Pace,
+        asked_at: LocalTime,
+        now: LocalTime,
+        answer: &Result<Reply, Unanswered>,
+    ) {
         match answer {
-            Err(Unanswered::Unknown) => _ = self.first_unanswered.get_or_insert((self.asked, asked_at)),
+            Err(Unanswered::Unknown) => {
+                _ = self.first_unanswered.get_or_insert((self.asked, asked_at))
+            }
             Ok(Reply::Applied { .. } | Reply::Registered { .. } | Reply::SessionExpired) => {
-                let began = self.first_unanswered.filter(|(at, _)| *at == self.asked).map_or(asked_at, |(_, began)| began);
+                let began = self
+                    .first_unanswered
+                    .filter(|(at, _)| *at == self.asked)
+                    .map_or(asked_at, |(_, began)| began);
                 pace.note_latency(now.0.saturating_sub(began.0));
             }
             _ => {}
@@ -90,7 +105,9 @@ impl Retry {
 
     /// The pause before the next attempt, after the answer [`Reply::Unknown`].
     pub(super) fn pause_ns(&self) -> Option<u64> {
-        self.unknown.checked_sub(PROMPT_REPEATS + 1).map(|doublings| PAUSE_NS << doublings.min(DOUBLINGS_MAX))
+        self.unknown
+            .checked_sub(PROMPT_REPEATS + 1)
+            .map(|doublings| PAUSE_NS << doublings.min(DOUBLINGS_MAX))
     }
 
     /// Returns whether the request may have taken effect.
@@ -109,9 +126,12 @@ impl Retry {
         match answer {
             Ok(Reply::SessionExpired) => definite(Verdict::Reopen),
             Ok(Reply::Forgotten) => definite(Verdict::Renumber),
-            Ok(Reply::Refused(refused @ (Refused::TooLarge | Refused::NotAllowed | Refused::Unreadable | Refused::NoRoom))) => {
-                definite(Verdict::Refused(refused))
-            }
+            Ok(Reply::Refused(
+                refused @ (Refused::TooLarge
+                | Refused::NotAllowed
+                | Refused::Unreadable
+                | Refused::NoRoom),
+            )) => definite(Verdict::Refused(refused)),
             Ok(Reply::Refused(_)) | Err(Unanswered::NeverSent) => Verdict::Again,
             Ok(Reply::Unknown) => {
                 self.uncertain = true;
@@ -151,7 +171,9 @@ mod tests {
             (applied(), Verdict::Done(applied())),
         ] {
             let mut retry = Retry::default();
-            for harmless in [Err(Unanswered::NeverSent), Ok(NOT_LEADER), Ok(Reply::Refused(Refused::Busy))] {
+            for harmless in
+                [Err(Unanswered::NeverSent), Ok(NOT_LEADER), Ok(Reply::Refused(Refused::Busy))]
+            {
                 assert_eq!(retry.on_response(harmless), Verdict::Again);
             }
             assert!(!retry.is_uncertain());
@@ -163,9 +185,12 @@ mod tests {
     #[test]
     fn what_may_have_happened_is_answered_or_unknown() {
         for lost in [Err(Unanswered::Unknown), Ok(Reply::Unknown)] {
-            for last in
-                [Reply::SessionExpired, Reply::Forgotten, Reply::Refused(Refused::TooLarge), Reply::Refused(Refused::NotAllowed)]
-            {
+            for last in [
+                Reply::SessionExpired,
+                Reply::Forgotten,
+                Reply::Refused(Refused::TooLarge),
+                Reply::Refused(Refused::NotAllowed),
+            ] {
                 let mut retry = Retry::default();
                 assert_eq!(retry.on_response(lost.clone()), Verdict::Again);
                 assert_eq!(retry.on_response(Ok(NOT_LEADER)), Verdict::Again);
@@ -181,7 +206,12 @@ mod tests {
         let (mut retry, pace) = (Retry::for_barrier(), Pace::default());
         let attempts = [(0, 1, Err(Unanswered::Unknown)), (1, 3, Ok(Reply::SessionExpired))];
         let verdicts = attempts.map(|(began, ended, answer)| {
-            retry.measure(&pace, LocalTime(began * TIMEOUT_NS), LocalTime(ended * TIMEOUT_NS), &answer);
+            retry.measure(
+                &pace,
+                LocalTime(began * TIMEOUT_NS),
+                LocalTime(ended * TIMEOUT_NS),
+                &answer,
+            );
             retry.on_response(answer)
         });
         assert_eq!(verdicts, [Verdict::Again, Verdict::Reopen]);

@@ -1,8 +1,9 @@
-//! The choice of the member to ask next: the leader if it is known, or else one member after the other.
+//! The choice of the member to ask next: the leader if it is known, or else one member after the
+//! other.
 //!
-//! A member that could not help is not asked for a while, which grows each time. While no leader is known, one request
-//! searches for it and the others wait for the result. So members that are down, or that are electing a leader, are not
-//! overloaded, even by many requests.
+//! A member that could not help is not asked for a while, which grows each time. While no leader is
+//! known, one request searches for it and the others wait for the result. So members that are down,
+//! or that are electing a leader, are not overloaded, even by many requests.
 //!
 //! Not here: the meaning of an answer for the caller ([`super::retry`]).
 
@@ -55,9 +56,14 @@ pub(super) enum Next {
 }
 
 impl Route {
-    /// A route before the first request. The first member is drawn at random, so that clients spread.
-    pub(super) fn new(members: impl IntoIterator<Item = NodeId>, mut entropy: impl FnMut() -> u64) -> Self {
-        let members: Vec<Member> = members.into_iter().map(|id| Member::new(id, entropy())).collect();
+    /// A route before the first request. The first member is drawn at random, so that clients
+    /// spread.
+    pub(super) fn new(
+        members: impl IntoIterator<Item = NodeId>,
+        mut entropy: impl FnMut() -> u64,
+    ) -> Self {
+        let members: Vec<Member> =
+            members.into_iter().map(|id| Member::new(id, entropy())).collect();
         let turn = usize::try_from(entropy() % (members.len() as u64).max(1)).unwrap_or(0);
         Self { members, leader: None, turn, searching_until: LocalTime(0) }
     }
@@ -78,7 +84,9 @@ impl Route {
             return Next::Wait(self.searching_until);
         }
         let count = self.members.len();
-        let rested = (0..count).map(|step| (self.turn + step) % count).find(|at| now >= self.members[*at].rests_until);
+        let rested = (0..count)
+            .map(|step| (self.turn + step) % count)
+            .find(|at| now >= self.members[*at].rests_until);
         let Some(at) = rested else {
             let earliest = self.members.iter().map(|member| member.rests_until).min();
             return Next::Wait(earliest.unwrap_or(LocalTime(u64::MAX)));
@@ -101,15 +109,23 @@ impl Route {
             self.searching_until = now;
         }
         match answer {
-            // The member has answered other requests since, so it is alive and only this answer is slow.
-            Err(Unanswered::Unknown) if self.members[at].heard_at.is_some_and(|heard_at| heard_at > asked_at) => return false,
+            // The member has answered other requests since, so it is alive and only this answer is
+            // slow.
+            Err(Unanswered::Unknown)
+                if self.members[at].heard_at.is_some_and(|heard_at| heard_at > asked_at) =>
+            {
+                return false;
+            }
             Err(_) => self.dismiss(at, now),
             Ok(reply) => {
                 self.members[at].heard_at = Some(now);
                 match reply {
-                    // The size of the request and the rights of its sender say nothing about the member.
+                    // The size of the request and the rights of its sender say nothing about the
+                    // member.
                     Reply::Refused(Refused::TooLarge | Refused::NotAllowed) => return false,
-                    Reply::Refused(Refused::Unreadable | Refused::NoRoom) => return self.on_leader_response(at, now),
+                    Reply::Refused(Refused::Unreadable | Refused::NoRoom) => {
+                        return self.on_leader_response(at, now);
+                    }
                     Reply::Refused(refused) => self.on_refusal(at, now, *refused),
                     Reply::Unknown => self.dismiss(at, now),
                     _ => return self.on_leader_response(at, now),
@@ -140,7 +156,8 @@ impl Route {
             Refused::NotLeader { leader } => {
                 self.dismiss(at, now);
                 let named = self.members.iter().position(|member| Some(member.id) == leader);
-                // A resting member was asked a moment ago. It does not lead, although others say so.
+                // A resting member was asked a moment ago. It does not lead, although others say
+                // so.
                 if self.leader.is_none() {
                     self.leader = named.filter(|named| now >= self.members[*named].rests_until);
                 }
@@ -213,7 +230,8 @@ mod tests {
         LocalTime(ms * MS)
     }
 
-    /// The number of times that each member is asked within ten seconds, if a request comes every millisecond.
+    /// The number of times that each member is asked within ten seconds, if a request comes every
+    /// millisecond.
     fn asked(route: &mut Route, answers: impl Fn(usize) -> Answer) -> Vec<u32> {
         let mut asked = vec![0; route.members.len()];
         for ms in 0..10_000 {
@@ -231,12 +249,14 @@ mod tests {
     #[test]
     fn hints_lead_to_the_leader_and_everybody_stays_with_it() {
         let mut route = route(5);
-        let asked = asked(&mut route, |member| if member == 3 { answer() } else { follows(Some(4)) });
+        let asked =
+            asked(&mut route, |member| if member == 3 { answer() } else { follows(Some(4)) });
         assert_eq!(asked, [1, 0, 0, 10_000, 0]);
         assert_eq!(route.leader(), Some(NodeId(4)));
     }
 
-    /// The cases: no leader, two members that name each other, an unknown leader, a dead leader, and a busy one.
+    /// The cases: no leader, two members that name each other, an unknown leader, a dead leader,
+    /// and a busy one.
     #[test]
     fn members_that_cannot_help_are_not_hammered() {
         type Answers = fn(usize) -> Answer;
@@ -249,7 +269,8 @@ mod tests {
         ];
         for (case, answers) in cases.into_iter().enumerate() {
             let asked = asked(&mut route(3), answers);
-            // Once a member has failed six times, each rest takes at least half of the longest rest.
+            // Once a member has failed six times, each rest takes at least half of the longest
+            // rest.
             let most = asked.iter().max().copied().unwrap_or(0);
             assert!(most <= 6 + 40, "case {case}: {asked:?}");
             assert!(case == 4 || asked.iter().all(|asked| *asked >= 20), "case {case}: {asked:?}");

@@ -1,8 +1,8 @@
 //! The numbers of a session's commands: those that are awaited, and the next one.
 //!
-//! The state machine forgets the answers below the first awaited number, and never carries out a command below it. So a
-//! command that is given up must remove its number. Once no lower number is awaited either, the next command keeps it
-//! from taking effect.
+//! The state machine forgets the answers below the first awaited number, and never carries out a
+//! command below it. So a command that is given up must remove its number. Once no lower number is
+//! awaited either, the next command keeps it from taking effect.
 //!
 //! Not here: how a member uses the numbers ([`crate::applier::session`]).
 
@@ -10,8 +10,8 @@ use std::collections::BTreeSet;
 
 use crate::types::SessionId;
 
-/// The most that the next number may be ahead of the first awaited one. By default members cache so many answers, and refuse commands
-/// after them.
+/// The most that the next number may be ahead of the first awaited one. By default members cache so
+/// many answers, and refuse commands after them.
 const SPAN: u64 = 128;
 
 /// One session, if there is one, and the awaited numbers in it.

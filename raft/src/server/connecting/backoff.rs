@@ -1,10 +1,12 @@
 //! The pause before a peer is tried again. It doubles each time up to a maximum, and has jitter.
 //!
-//! The crate backon computes the growth and the jitter. The jitter is drawn from a seed that the caller gives, so that a
-//! simulated server waits equally long in every run of one seed. Without a seed, backon would take a constant. If any
-//! crate of the build turns on a certain feature, it would take the operating system's randomness.
+//! The crate backon computes the growth and the jitter. The jitter is drawn from a seed that the
+//! caller gives, so that a simulated server waits equally long in every run of one seed. Without a
+//! seed, backon would take a constant. If any crate of the build turns on a certain feature, it
+//! would take the operating system's randomness.
 //!
-//! Not here: the decision to try at all ([`crate::server::breaker`]), and sleeping, which the caller does.
+//! Not here: the decision to try at all ([`crate::server::breaker`]), and sleeping, which the
+//! caller does.
 
 use std::time::Duration;
 
@@ -12,9 +14,10 @@ use backon::{BackoffBuilder as _, ExponentialBackoff, ExponentialBuilder};
 
 /// An endless sequence of delays.
 ///
-/// The step is `min`, twice that, and so on up to half of `max`. Each delay is drawn between the step and twice the step. So all
-/// delays are within `min..=max`, and those at the maximum are spread over the upper half of the range. Nodes that lost the same peer
-/// at the same time therefore do not return to it at the same time.
+/// The step is `min`, twice that, and so on up to half of `max`. Each delay is drawn between the
+/// step and twice the step. So all delays are within `min..=max`, and those at the maximum are
+/// spread over the upper half of the range. Nodes that lost the same peer at the same time
+/// therefore do not return to it at the same time.
 ///
 /// ```
 /// use squall_raft::server::backoff::Backoff;
@@ -41,7 +44,8 @@ const NEXT_SEED: u64 = 0x9e37_79b9_7f4a_7c15;
 impl Backoff {
     /// Delays between these bounds, drawn from a seed.
     ///
-    /// A minimum of 0 counts as 1, since it would never grow; a maximum below the minimum counts as the minimum.
+    /// A minimum of 0 counts as 1, since it would never grow; a maximum below the minimum counts as
+    /// the minimum.
     #[must_use]
     pub fn new(min_ns: u64, max_ns: u64, seed: u64) -> Self {
         let min_ns = min_ns.max(1);
@@ -51,13 +55,16 @@ impl Backoff {
 
     /// The next delay in nanoseconds.
     pub fn next_delay_ns(&mut self) -> u64 {
-        let delay = self.delays.next().map_or(self.max_ns, |delay| u64::try_from(delay.as_nanos()).unwrap_or(u64::MAX));
+        let delay = self
+            .delays
+            .next()
+            .map_or(self.max_ns, |delay| u64::try_from(delay.as_nanos()).unwrap_or(u64::MAX));
         // backon counts in 32-bit floats, which may round past a bound.
         delay.clamp(self.min_ns, self.max_ns)
     }
 
-    /// Starts again at the minimum. The jitter does not repeat. Otherwise two nodes that once dialled at the same time
-    /// would always do so.
+    /// Starts again at the minimum. The jitter does not repeat. Otherwise two nodes that once
+    /// dialled at the same time would always do so.
     pub fn reset(&mut self) {
         self.seed = self.seed.wrapping_add(NEXT_SEED);
         self.delays = delays(self.min_ns, self.max_ns, self.seed);
@@ -100,7 +107,10 @@ mod tests {
     #[test]
     fn a_seed_keeps_its_delays() {
         let delays = take(&mut Backoff::new(10 * MS, 100 * MS, 1), 6);
-        assert_eq!(delays, [16_570_395, 30_692_320, 49_585_406, 88_943_380, 50_483_994, 89_054_032]);
+        assert_eq!(
+            delays,
+            [16_570_395, 30_692_320, 49_585_406, 88_943_380, 50_483_994, 89_054_032]
+        );
     }
 
     #[test]
@@ -131,7 +141,9 @@ mod tests {
         #![proptest_config(squall_effort::cases(256))]
 
         #[test]
-        fn doubles_within_its_bounds(min_ns in any::<u64>(), max_ns in any::<u64>(), seed in any::<u64>(), shift in 0..64u32) {
+        fn doubles_within_its_bounds(
+            min_ns in any::<u64>(), max_ns in any::<u64>(), seed in any::<u64>(), shift in 0..64u32
+        ) {
             let (min_ns, max_ns) = (min_ns >> shift, max_ns >> (shift / 2));
             let (low, high) = (min_ns.max(1), max_ns.max(min_ns).max(1));
             let mut step = low;
@@ -139,8 +151,13 @@ mod tests {
                 prop_assert!((low..=high).contains(&delay), "{delay} is not in {low}..={high}");
                 // The rounding error of 32-bit floats, and a nanosecond.
                 let slack = step / 1_000_000 + 1;
-                prop_assert!(delay >= step.saturating_sub(slack), "{delay} is below the step {step}");
-                prop_assert!(delay <= step.saturating_mul(2).saturating_add(2 * slack), "{delay} is above twice the step {step}");
+                prop_assert!(
+                    delay >= step.saturating_sub(slack), "{delay} is below the step {step}"
+                );
+                prop_assert!(
+                    delay <= step.saturating_mul(2).saturating_add(2 * slack),
+                    "{delay} is above twice the step {step}"
+                );
                 step = step.saturating_mul(2).min((high / 2).max(low));
             }
         }

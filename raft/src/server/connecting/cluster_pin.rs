@@ -1,10 +1,12 @@
-//! Keeps the connections of a client with one cluster, and decides whether two members belong together.
+//! Keeps the connections of a client with one cluster, and decides whether two members belong
+//! together.
 //!
-//! The id of a cluster does not tell that. A cluster may be bootstrapped anew under a fixed id, and a restored folder may be started
-//! on several machines. So the first member draws a random *origin*, which joining nodes take over. Plain servers and folders of
-//! 37f09a7 have none.
+//! The id of a cluster does not tell that. A cluster may be bootstrapped anew under a fixed id, and
+//! a restored folder may be started on several machines. So the first member draws a random
+//! *origin*, which joining nodes take over. Plain servers and folders of 37f09a7 have none.
 //!
-//! Not here: what a member does when it meets a copy of itself (`handle/bootstrap/split_detection.rs`).
+//! Not here: what a member does when it meets a copy of itself
+//! (`handle/bootstrap/split_detection.rs`).
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, OnceLock};
@@ -16,7 +18,8 @@ use crate::server::wire::Introduction;
 use crate::status::Status;
 use crate::types::{BootNumber, ClusterId, NodeId};
 
-/// The length of a cluster id or an origin that was drawn. JSON has exact numbers of so many digits.
+/// The length of a cluster id or an origin that was drawn. JSON has exact numbers of so many
+/// digits.
 pub(in crate::server) const DRAWN_DIGITS: u32 = 15;
 
 /// The facts that all connections of one client share.
@@ -24,12 +27,13 @@ pub(in crate::server) const DRAWN_DIGITS: u32 = 15;
 pub(in crate::server) struct ClusterPin {
     /// The first origin that a member has told.
     pub origin: OnceLock<u64>,
-    /// Given addresses that may lead to any member, such as a load balancer. One connection tries them at a time, so that a
-    /// balancer that takes turns comes to each member.
+    /// Given addresses that may lead to any member, such as a load balancer. One connection tries
+    /// them at a time, so that a balancer that takes turns comes to each member.
     pub entrances: Option<tokio::sync::Mutex<Vec<String>>>,
     /// True if the connections log no trouble, because others to the same members do.
     pub is_quiet: bool,
-    /// True for a member or an operator, whose connections claim [reserved places](crate::server::limits::places).
+    /// True for a member or an operator, whose connections claim [reserved
+    /// places](crate::server::limits::places).
     pub is_privileged: bool,
     /// True if a user has given the options of the connections, so that their times never grow.
     pub has_fixed_options: bool,
@@ -69,8 +73,13 @@ impl ClusterPin {
     pub fn admits(&self, node: NodeId, boot: BootNumber, told: &Introduction) -> bool {
         let mut met = lock(&self.met);
         // A member that has moved has started again, too.
-        let is_copy = met.get(&node).is_some_and(|(last, address)| boot <= *last && *address != told.address);
-        if is_copy || told.origin.is_some_and(|origin| *self.origin.get_or_init(|| origin) != origin && !mutant!(OriginIgnored)) {
+        let is_copy =
+            met.get(&node).is_some_and(|(last, address)| boot <= *last && *address != told.address);
+        if is_copy
+            || told.origin.is_some_and(|origin| {
+                *self.origin.get_or_init(|| origin) != origin && !mutant!(OriginIgnored)
+            })
+        {
             return false;
         }
         met.insert(node, (boot, told.address.clone()));
@@ -91,7 +100,8 @@ pub(in crate::server) fn is_kin(
     theirs: &Status,
 ) -> bool {
     // Handles draw their ids, so two bootstraps have no member in common.
-    let shares_member = is_member(theirs.id) || theirs.members.iter().any(|member| is_member(member.id));
+    let shares_member =
+        is_member(theirs.id) || theirs.members.iter().any(|member| is_member(member.id));
     cluster == theirs.cluster
         && match (origin, theirs.origin) {
             (Some(ours), Some(theirs)) => ours == theirs || mutant!(OriginIgnored),
@@ -121,7 +131,11 @@ pub(in crate::server) fn split(answers: &[(&str, &Status)]) -> Option<String> {
     working().find_map(|(here, one)| {
         let is_copy = |other: &Status| other.id == one.id && address_of(other) != address_of(one);
         let (there, other) = working().find(|(_, other)| !are_kin(one, other) || is_copy(other))?;
-        Some(format!("{there}: found {}, expected one of the same cluster as {here}, which is {}", side(other), side(one)))
+        Some(format!(
+            "{there}: found {}, expected one of the same cluster as {here}, which is {}",
+            side(other),
+            side(one)
+        ))
     })
 }
 
@@ -130,7 +144,8 @@ pub(in crate::server) fn side(status: &Status) -> String {
     let Status { cluster, id, last_index, term, .. } = status;
     let origin = status.origin.map(|origin| format!("origin {origin}, ")).unwrap_or_default();
     format!(
-        "a member of cluster {cluster} ({origin}node {id}, last entry {last_index}, term {term}, members: {})",
+        "a member of cluster {cluster} ({origin}node {id}, last entry {last_index}, term {term}, \
+         members: {})",
         status.members.len()
     )
 }

@@ -1,12 +1,12 @@
-//! Connects to a member by its name. The addresses of the name race, and the first one with a correct handshake wins (as
-//! in RFC 8305).
+//! Connects to a member by its name. The addresses of the name race, and the first one with a
+//! correct handshake wins (as in RFC 8305).
 //!
-//! Each address has its own time limit. The next one is tried when the one before has failed, or after a quarter of that
-//! limit. Connections are made in parallel, but their handshakes follow one after the other. The reason is that a member
-//! keeps only the latest connection of its peer.
+//! Each address has its own time limit. The next one is tried when the one before has failed, or
+//! after a quarter of that limit. Connections are made in parallel, but their handshakes follow one
+//! after the other. The reason is that a member keeps only the latest connection of its peer.
 //!
-//! Not here: the content of a handshake (`handshake`, [`crate::server::client`]), and the time of the next attempt
-//! ([`crate::server::backoff`]).
+//! Not here: the content of a handshake (`handshake`, [`crate::server::client`]), and the time of
+//! the next attempt ([`crate::server::backoff`]).
 
 use std::future::poll_fn;
 use std::io;
@@ -42,14 +42,15 @@ pub enum Trouble {
         /// The system's error.
         error: String,
     },
-    /// The other side accepts the connection and sends nothing, for example because its process is stopped.
+    /// The other side accepts the connection and sends nothing, for example because its process is
+    /// stopped.
     #[error("{address} took the connection and said nothing, expected a handshake")]
     Silent {
         /// The address.
         address: String,
     },
-    /// The other side closes the connection without an answer. A member does that while it ends. A member of an earlier
-    /// release also does it if another member was meant.
+    /// The other side closes the connection without an answer. A member does that while it ends. A
+    /// member of an earlier release also does it if another member was meant.
     #[error("{address} hung up at the handshake, expected the member that was meant")]
     HungUp {
         /// The address.
@@ -120,8 +121,8 @@ impl Trouble {
     }
 }
 
-/// Connects to the member that is expected at a name. The lookup, connecting to an address, and the handshake there may
-/// take `span_ns` each.
+/// Connects to the member that is expected at a name. The lookup, connecting to an address, and the
+/// handshake there may take `span_ns` each.
 ///
 /// # Errors
 /// The error of the address that got furthest.
@@ -139,7 +140,11 @@ where
 }
 
 /// The addresses of a name. There is at least one.
-pub(in crate::server) async fn look_up<E: Env>(env: &E, name: &str, span_ns: u64) -> Result<Vec<String>, Trouble> {
+pub(in crate::server) async fn look_up<E: Env>(
+    env: &E,
+    name: &str,
+    span_ns: u64,
+) -> Result<Vec<String>, Trouble> {
     let error = match in_time(env, span_ns, env.addresses(name)).await.and_then(|found| found) {
         Ok(addresses) if addresses.is_empty() => "the name has no address".to_owned(),
         Ok(addresses) => return Ok(addresses),
@@ -185,17 +190,22 @@ where
     Err(trouble)
 }
 
-/// Returns whether the other side has ended the handshake of TLS, which is a part of the dial. A reset with words of its own is the
-/// network's refusal to connect.
+/// Returns whether the other side has ended the handshake of TLS, which is a part of the dial. A
+/// reset with words of its own is the network's refusal to connect.
 fn is_hang_up(error: &io::Error) -> bool {
-    error.kind() == io::ErrorKind::UnexpectedEof || error.kind() == io::ErrorKind::ConnectionReset && error.get_ref().is_none()
+    error.kind() == io::ErrorKind::UnexpectedEof
+        || error.kind() == io::ErrorKind::ConnectionReset && error.get_ref().is_none()
 }
 
 /// Connects to the first of these addresses that accepts a connection.
 ///
 /// # Errors
 /// The error of the last address that failed.
-pub(in crate::server) async fn connect<E: Env>(env: &E, addresses: Vec<String>, span_ns: u64) -> io::Result<E::Stream> {
+pub(in crate::server) async fn connect<E: Env>(
+    env: &E,
+    addresses: Vec<String>,
+    span_ns: u64,
+) -> io::Result<E::Stream> {
     let mut race = Race::new(env, addresses, span_ns);
     let mut failed = io::Error::new(io::ErrorKind::NotFound, "the name has no address");
     while let Some((_, connected)) = race.next().await {
@@ -221,7 +231,13 @@ struct Race<'a, E: Env> {
 
 impl<'a, E: Env> Race<'a, E> {
     fn new(env: &'a E, addresses: Vec<String>, span_ns: u64) -> Self {
-        Self { env, span_ns, waiting: addresses.into_iter(), next_at: env.now(), in_flight: Vec::new() }
+        Self {
+            env,
+            span_ns,
+            waiting: addresses.into_iter(),
+            next_at: env.now(),
+            in_flight: Vec::new(),
+        }
     }
 
     /// The next result, with its address; `None` if all addresses have been tried.
@@ -241,7 +257,8 @@ impl<'a, E: Env> Race<'a, E> {
             tokio::select! {
                 biased;
                 ended = first(&mut self.in_flight) => {
-                    // A caller that asks again cannot use this connection, so the next address is tried at once.
+                    // A caller that asks again cannot use this connection, so the next address is
+                    // tried at once.
                     self.next_at = self.env.now();
                     return Some(ended);
                 }
@@ -251,7 +268,11 @@ impl<'a, E: Env> Race<'a, E> {
     }
 }
 
-async fn attempt<E: Env>(env: &E, address: String, span_ns: u64) -> (String, io::Result<E::Stream>) {
+async fn attempt<E: Env>(
+    env: &E,
+    address: String,
+    span_ns: u64,
+) -> (String, io::Result<E::Stream>) {
     let connected = in_time(env, span_ns, env.dial(&address)).await.and_then(|connected| connected);
     (address, connected)
 }
@@ -285,13 +306,22 @@ pub(in crate::server) async fn all<F: Future>(futures: Vec<F>) -> Vec<F::Output>
     all.into_iter().filter_map(|(_, result)| result).collect()
 }
 
-pub(in crate::server) async fn in_time<E: Env, T>(env: &E, span_ns: u64, future: impl Future<Output = T>) -> io::Result<T> {
+pub(in crate::server) async fn in_time<E: Env, T>(
+    env: &E,
+    span_ns: u64,
+    future: impl Future<Output = T>,
+) -> io::Result<T> {
     let deadline = env.now().plus_ns(span_ns);
     tokio::select! {
         biased;
         ended = future => Ok(ended),
         () = env.sleep_until(deadline) => {
-            Err(io::Error::new(io::ErrorKind::TimedOut, format!("found no answer within {} ms", span_ns / 1_000_000)))
+            Err(
+                io::Error::new(
+                    io::ErrorKind::TimedOut,
+                    format!("found no answer within {} ms", span_ns / 1_000_000)
+                )
+            )
         }
     }
 }

@@ -1,7 +1,7 @@
 //! The outgoing side of a connection: name resolution, dialling and backoff.
 //!
-//! Not here: incoming connections ([`super::listener`]), later traffic ([`super::peers`], [`super::requests`]), and the byte streams
-//! ([`super::network`]).
+//! Not here: incoming connections ([`super::listener`]), later traffic ([`super::peers`],
+//! [`super::requests`]), and the byte streams ([`super::network`]).
 
 pub mod dialling;
 

@@ -1,10 +1,11 @@
-//! Names of machines and their addresses. Each name has one lookup at a time, which continues even if its callers give up.
+//! Names of machines and their addresses. Each name has one lookup at a time, which continues even
+//! if its callers give up.
 //!
-//! A resolver takes many seconds if its first name server is dead, and an attempt to connect has less time. So the answer
-//! is kept, and the next attempt finds it.
+//! A resolver takes many seconds if its first name server is dead, and an attempt to connect has
+//! less time. So the answer is kept, and the next attempt finds it.
 //!
-//! A failed lookup does not delete known addresses, because the members of the cluster are still there. If another
-//! program answers at such an address, the handshake detects it.
+//! A failed lookup does not delete known addresses, because the members of the cluster are still
+//! there. If another program answers at such an address, the handshake detects it.
 //!
 //! Not here: the choice among the addresses ([`crate::server::dialling`]).
 
@@ -26,12 +27,14 @@ const TIMEOUT: Duration = Duration::from_millis(50);
 /// The most names whose answers are kept.
 const NAMES_MAX: usize = 1_024;
 
-/// The most lookups of different names at the same time. Each holds a thread of the runtime's pool for blocking work.
+/// The most lookups of different names at the same time. Each holds a thread of the runtime's pool
+/// for blocking work.
 const LOOKUPS_MAX: usize = 32;
 
 /// Looks names up, and remembers the answers.
 ///
-/// [`Native`](crate::server::native::Native) uses the system's resolver by default. Another resolver can take its place.
+/// [`Native`](crate::server::native::Native) uses the system's resolver by default. Another
+/// resolver can take its place.
 ///
 /// ```
 /// use squall_raft::server::names::Names;
@@ -39,7 +42,8 @@ const LOOKUPS_MAX: usize = 32;
 ///
 /// let names = Names::new(|name: String| async move {
 ///     let port = name.strip_prefix("squall-1:").and_then(|port| port.parse().ok());
-///     port.map(|port| vec![([127, 0, 0, 1], port).into()]).ok_or(std::io::ErrorKind::NotFound.into())
+///     port.map(|port| vec![([127, 0, 0, 1], port).into()])
+///         .ok_or(std::io::ErrorKind::NotFound.into())
 /// });
 /// # tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(async {
 /// let env = Native::without_disk().with_names(names);
@@ -95,12 +99,14 @@ impl Names {
     /// Uses the system's resolver. All callers of this function share their lookups.
     #[must_use]
     pub fn system() -> Arc<Self> {
-        static SYSTEM: LazyLock<Arc<Names>> =
-            LazyLock::new(|| Names::new(|name: String| async move { Ok(lookup_host(name).await?.collect()) }));
+        static SYSTEM: LazyLock<Arc<Names>> = LazyLock::new(|| {
+            Names::new(|name: String| async move { Ok(lookup_host(name).await?.collect()) })
+        });
         Arc::clone(&SYSTEM)
     }
 
-    /// The addresses of a name, with IPv4 and IPv6 in turns. If one family leads nowhere, the other one is tried second.
+    /// The addresses of a name, with IPv4 and IPv6 in turns. If one family leads nowhere, the other
+    /// one is tried second.
     ///
     /// # Errors
     /// If the name cannot be looked up, and no earlier lookup succeeded.
@@ -118,14 +124,20 @@ impl Names {
     }
 
     /// The known addresses, and the lookup in flight. A new lookup begins if there is none.
-    fn look_up(self: &Arc<Self>, name: &str) -> (Option<Vec<SocketAddr>>, watch::Receiver<Option<LookupResult>>) {
+    fn look_up(
+        self: &Arc<Self>,
+        name: &str,
+    ) -> (Option<Vec<SocketAddr>>, watch::Receiver<Option<LookupResult>>) {
         let mut all = lock(&self.known);
         if all.len() >= NAMES_MAX && !all.contains_key(name) {
             all.retain(|_, known| known.in_flight.is_some());
         }
         let known = all.entry(name.to_owned()).or_default();
-        // A lookup removes its entry when it ends. If its runtime ended first, the entry stays and its channel is closed.
-        if let Some(in_flight) = known.in_flight.as_ref().filter(|in_flight| in_flight.has_changed().is_ok()) {
+        // A lookup removes its entry when it ends. If its runtime ended first, the entry stays and
+        // its channel is closed.
+        if let Some(in_flight) =
+            known.in_flight.as_ref().filter(|in_flight| in_flight.has_changed().is_ok())
+        {
             return (known.addresses.clone(), in_flight.clone());
         }
         let (told, in_flight) = watch::channel(None);
@@ -140,7 +152,9 @@ impl Names {
         let found = (self.resolve)(name.clone()).await;
         drop(place);
         let answer = match found {
-            Ok(addresses) if addresses.is_empty() => Err(Failed(io::ErrorKind::NotFound, "the name has no address".to_owned())),
+            Ok(addresses) if addresses.is_empty() => {
+                Err(Failed(io::ErrorKind::NotFound, "the name has no address".to_owned()))
+            }
             Ok(addresses) => Ok(in_turns(addresses)),
             Err(error) => Err(Failed(error.kind(), error.to_string())),
         };
@@ -157,7 +171,8 @@ impl Names {
 /// Puts the families in turns, beginning with that of the best address.
 fn in_turns(addresses: Vec<SocketAddr>) -> Vec<SocketAddr> {
     let is_v4 = addresses.first().is_some_and(SocketAddr::is_ipv4);
-    let (best, other): (Vec<_>, Vec<_>) = addresses.into_iter().partition(|at| at.is_ipv4() == is_v4);
+    let (best, other): (Vec<_>, Vec<_>) =
+        addresses.into_iter().partition(|at| at.is_ipv4() == is_v4);
     let (mut best, mut other) = (best.into_iter(), other.into_iter());
     let mut turns = Vec::new();
     while best.len() + other.len() > 0 {
@@ -172,9 +187,14 @@ mod tests {
 
     #[test]
     fn families_take_turns() {
-        let all = |texts: &[&str]| texts.iter().map(|text| text.parse().unwrap()).collect::<Vec<SocketAddr>>();
+        let all = |texts: &[&str]| {
+            texts.iter().map(|text| text.parse().unwrap()).collect::<Vec<SocketAddr>>()
+        };
         let resolved = all(&["[::1]:7", "[::2]:7", "[::3]:7", "1.1.1.1:7", "1.1.1.2:7"]);
-        assert_eq!(in_turns(resolved), all(&["[::1]:7", "1.1.1.1:7", "[::2]:7", "1.1.1.2:7", "[::3]:7"]));
+        assert_eq!(
+            in_turns(resolved),
+            all(&["[::1]:7", "1.1.1.1:7", "[::2]:7", "1.1.1.2:7", "[::3]:7"])
+        );
         assert_eq!(in_turns(all(&["1.1.1.1:7", "1.1.1.2:7"])), all(&["1.1.1.1:7", "1.1.1.2:7"]));
         assert_eq!(in_turns(Vec::new()), []);
     }

@@ -1,7 +1,7 @@
 //! The causes for which two sides do not trust each other, and how the refused side learns of them.
 //!
-//! A server refuses with the bytes of a TLS alert, also where there is no TLS. No frame begins like one, so a side that has no TLS
-//! compiled in can tell the cause, too.
+//! A server refuses with the bytes of a TLS alert, also where there is no TLS. No frame begins like
+//! one, so a side that has no TLS compiled in can tell the cause, too.
 //!
 //! Not here: the log of a server ([`crate::server::network::failures`]).
 
@@ -69,7 +69,13 @@ impl Denial {
     /// The denial that a server has sent instead of its handshake, if these bytes are one.
     pub(in crate::server) fn in_answer(received: &[u8]) -> Option<Self> {
         let is_alert = received.len() > ALERT.len() && received.starts_with(&ALERT[..2]);
-        is_alert.then(|| if received.starts_with(&Self::WRONG_ROLE) { Self::Ours(Flaw::WrongRole) } else { Self::DemandsTls })
+        is_alert.then(|| {
+            if received.starts_with(&Self::WRONG_ROLE) {
+                Self::Ours(Flaw::WrongRole)
+            } else {
+                Self::DemandsTls
+            }
+        })
     }
 
     /// Returns whether these bytes begin a TLS handshake.
@@ -90,16 +96,18 @@ impl Denial {
 
 /// The denial that an error of rustls stands for, if it is about a certificate.
 ///
-/// A bad signature counts as an unknown CA, because its usual cause is a CA that was made anew under its old name.
+/// A bad signature counts as an unknown CA, because its usual cause is a CA that was made anew
+/// under its old name.
 #[cfg(feature = "tls")]
 pub(in crate::server) fn of_tls(error: &rustls::Error) -> Option<Denial> {
     use rustls::{AlertDescription as Alert, CertificateError as Invalid, Error};
     Some(match error {
         Error::NoCertificatesPresented => Denial::Theirs(Flaw::Missing),
         Error::InvalidCertificate(found) => Denial::Theirs(match found {
-            Invalid::Expired | Invalid::ExpiredContext { .. } | Invalid::NotValidYet | Invalid::NotValidYetContext { .. } => {
-                Flaw::Expired
-            }
+            Invalid::Expired
+            | Invalid::ExpiredContext { .. }
+            | Invalid::NotValidYet
+            | Invalid::NotValidYetContext { .. } => Flaw::Expired,
             Invalid::UnknownIssuer | Invalid::BadSignature => Flaw::UnknownAuthority,
             Invalid::ApplicationVerificationFailure => Flaw::WrongRole,
             _ => Flaw::Invalid,
@@ -109,7 +117,9 @@ pub(in crate::server) fn of_tls(error: &rustls::Error) -> Option<Denial> {
             Alert::CertificateExpired => Flaw::Expired,
             Alert::UnknownCA | Alert::DecryptError => Flaw::UnknownAuthority,
             Alert::AccessDenied => Flaw::WrongRole,
-            Alert::BadCertificate | Alert::UnsupportedCertificate | Alert::CertificateUnknown => Flaw::Invalid,
+            Alert::BadCertificate | Alert::UnsupportedCertificate | Alert::CertificateUnknown => {
+                Flaw::Invalid
+            }
             _ => return None,
         }),
         _ => return None,

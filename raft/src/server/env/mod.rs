@@ -1,8 +1,8 @@
 //! The driver's interface to the machine that it runs on.
 //!
-//! In production it consists of tokio and real files ([`super::native`]). In a simulator, clocks run wrong, streams break
-//! and disks forget. Nothing else in the driver touches the outside, so a simulator tests the same code that serves in
-//! production.
+//! In production it consists of tokio and real files ([`super::native`]). In a simulator, clocks
+//! run wrong, streams break and disks forget. Nothing else in the driver touches the outside, so a
+//! simulator tests the same code that serves in production.
 //!
 //! Futures of an `Env` are polled by any task of the server and may be dropped at any time.
 //! Read next: [`super::limits`].
@@ -40,15 +40,18 @@ pub trait Env: Clone + Send + Sync + 'static {
     /// The node's monotonic clock.
     fn now(&self) -> LocalTime;
 
-    /// The time since 1970. It only dates a restore. The default is the clock of the operating system.
+    /// The time since 1970. It only dates a restore. The default is the clock of the operating
+    /// system.
     fn wall_time(&self) -> Duration {
         os::wall_time()
     }
 
-    /// Ends when the clock shows at least `at`. Polling it often is cheap. Dropping it cancels the alarm.
+    /// Ends when the clock shows at least `at`. Polling it often is cheap. Dropping it cancels the
+    /// alarm.
     fn sleep_until(&self, at: LocalTime) -> impl Future<Output = ()> + Send + 'static;
 
-    /// Like [`Self::sleep_until`], for a caller of a server. That caller may run where there are no timers.
+    /// Like [`Self::sleep_until`], for a caller of a server. That caller may run where there are no
+    /// timers.
     fn pause_until(&self, at: LocalTime) -> impl Future<Output = ()> + Send + 'static {
         self.sleep_until(at)
     }
@@ -56,14 +59,16 @@ pub trait Env: Clone + Send + Sync + 'static {
     /// Runs a future beside the caller until it ends or is aborted.
     fn spawn(&self, future: impl Future<Output = ()> + Send + 'static) -> Self::Task;
 
-    /// Runs a piece of work that may take seconds: the node's state machine applies the commands at these indexes. Must return
-    /// at once, and before the work begins. By default the work is a task, which is enough for commands that take no time.
+    /// Runs a piece of work that may take seconds: the node's state machine applies the commands at
+    /// these indexes. Must return at once, and before the work begins. By default the work is a
+    /// task, which is enough for commands that take no time.
     fn work(&self, commands: Range<u64>, work: impl FnOnce() + Send + 'static) {
         let _ = commands;
         self.spawn(async move { work() });
     }
 
-    /// Like [`Self::work`], for rare work that does not need the state machine. Commands must not wait for it.
+    /// Like [`Self::work`], for rare work that does not need the state machine. Commands must not
+    /// wait for it.
     fn work_apart(&self, work: impl FnOnce() + Send + 'static) {
         self.spawn(async move { work() });
     }
@@ -74,8 +79,8 @@ pub trait Env: Clone + Send + Sync + 'static {
     /// For example if the address is in use.
     fn listen(&self, address: &str) -> impl Future<Output = io::Result<Self::Listener>> + Send;
 
-    /// The addresses behind a name, the best first. Each is dialled separately and has its own time limit. By default
-    /// there are no names, and an address stands for itself.
+    /// The addresses behind a name, the best first. Each is dialled separately and has its own time
+    /// limit. By default there are no names, and an address stands for itself.
     ///
     /// # Errors
     /// If the name cannot be looked up.
@@ -89,12 +94,16 @@ pub trait Env: Clone + Send + Sync + 'static {
     /// If nobody answers there.
     fn dial(&self, address: &str) -> impl Future<Output = io::Result<Self::Stream>> + Send;
 
-    /// Runs the network's own handshake on an accepted connection, such as that of TLS. Returns `None` if the connection was not
-    /// meant for Raft. The driver gives each call a task and a deadline. By default there is no such handshake.
+    /// Runs the network's own handshake on an accepted connection, such as that of TLS. Returns
+    /// `None` if the connection was not meant for Raft. The driver gives each call a task and a
+    /// deadline. By default there is no such handshake.
     ///
     /// # Errors
     /// If the connection is refused.
-    fn admit(&self, accepted: Self::Stream) -> impl Future<Output = io::Result<Option<Self::Stream>>> + Send {
+    fn admit(
+        &self,
+        accepted: Self::Stream,
+    ) -> impl Future<Output = io::Result<Option<Self::Stream>>> + Send {
         std::future::ready(Ok(Some(accepted)))
     }
 
@@ -108,12 +117,14 @@ pub trait Env: Clone + Send + Sync + 'static {
         None
     }
 
-    /// The time after which a handshake gives up its place if no other place is free. By default it keeps it until its deadline.
+    /// The time after which a handshake gives up its place if no other place is free. By default it
+    /// keeps it until its deadline.
     fn crowded_handshake_ns(&self) -> Option<u64> {
         None
     }
 
-    /// The reason why the certificates of this side need an operator, if there is one. A handle asks once a second.
+    /// The reason why the certificates of this side need an operator, if there is one. A handle
+    /// asks once a second.
     fn certificate_problem(&self) -> impl Future<Output = Option<String>> + Send {
         std::future::ready(None)
     }
@@ -121,14 +132,14 @@ pub trait Env: Clone + Send + Sync + 'static {
     /// Carries out one operation on the node's folder. The driver starts one after the other.
     fn disk(&self, op: DiskOp) -> impl Future<Output = Result<DiskReply, DiskError>> + Send;
 
-    /// A second queue to the same folder, if there is one. The driver then reads and writes snapshots there, so that the log does not
-    /// wait for them. No file is used in both queues.
+    /// A second queue to the same folder, if there is one. The driver then reads and writes
+    /// snapshots there, so that the log does not wait for them. No file is used in both queues.
     fn disk_beside(&self) -> Option<Self> {
         None
     }
 
-    /// Returns whether log and vote are in a [`LogStore`](super::stores::LogStore), and not in the folder. An environment around
-    /// another one must pass on this method and the next three.
+    /// Returns whether log and vote are in a [`LogStore`](super::stores::LogStore), and not in the
+    /// folder. An environment around another one must pass on this method and the next three.
     fn has_log_store(&self) -> bool {
         false
     }
@@ -141,8 +152,8 @@ pub trait Env: Clone + Send + Sync + 'static {
     /// Called when a server starts. A snapshot store must hold no snapshots of other clusters.
     fn serve_cluster(&self, _cluster: ClusterId) {}
 
-    /// The reason why a snapshot store cannot be used, if there is one. The driver asks after a disk operation has failed, and then
-    /// halts the node. Must not wait.
+    /// The reason why a snapshot store cannot be used, if there is one. The driver asks after a
+    /// disk operation has failed, and then halts the node. Must not wait.
     fn snapshot_store_failure(&self) -> Option<String> {
         None
     }
@@ -157,7 +168,8 @@ pub trait Env: Clone + Send + Sync + 'static {
     #[doc(hidden)]
     fn join_failed(&self, _cause: JoinFailure) {}
 
-    /// Measures the folder and its volume. `None` if the size is unknown, or if a user's store has the log or the snapshots.
+    /// Measures the folder and its volume. `None` if the size is unknown, or if a user's store has
+    /// the log or the snapshots.
     fn disk_usage(&self) -> impl Future<Output = Option<DiskUsage>> + Send {
         std::future::ready(None)
     }
@@ -167,16 +179,16 @@ pub trait Env: Clone + Send + Sync + 'static {
         AboutDisk::default()
     }
 
-    /// Called when the server has ended. Frees everything that the server reserved here, and its folder as soon as the operation in
-    /// flight has ended. Must not wait.
+    /// Called when the server has ended. Frees everything that the server reserved here, and its
+    /// folder as soon as the operation in flight has ended. Must not wait.
     fn release(&self) {}
 
-    /// Called when a server starts. Reserves so many of the files and connections that this environment may open, for the
-    /// server's disk and its peers.
+    /// Called when a server starts. Reserves so many of the files and connections that this
+    /// environment may open, for the server's disk and its peers.
     fn keep_descriptors(&self, _count: usize) {}
 
-    /// Returns whether a client may keep this connection. If not, the files and connections that may still be opened are
-    /// reserved for others.
+    /// Returns whether a client may keep this connection. If not, the files and connections that
+    /// may still be opened are reserved for others.
     fn has_room_for_client(&self, _connection: &Self::Stream) -> bool {
         true
     }

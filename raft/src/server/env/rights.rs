@@ -1,6 +1,7 @@
 //! Roles, and the requests that each of them may send.
 //!
-//! Not here: how a certificate states a role (`tls`). The handshake checks that a peer is a member (`server::listener`).
+//! Not here: how a certificate states a role (`tls`). The handshake checks that a peer is a member
+//! (`server::listener`).
 
 use std::fmt;
 

@@ -66,12 +66,18 @@ impl<E: Env> Tasks<E> {
 
     /// Runs a future until it ends or the server does. Dropping the returned value aborts it.
     #[must_use = "the task ends when this is dropped"]
-    pub(in crate::server) fn spawn_owned(&self, future: impl Future<Output = ()> + Send + 'static) -> Owned<E> {
+    pub(in crate::server) fn spawn_owned(
+        &self,
+        future: impl Future<Output = ()> + Send + 'static,
+    ) -> Owned<E> {
         Owned { id: self.spawn(future), shared: Arc::clone(&self.shared) }
     }
 
     /// Runs a future until it ends or the server does. Returns its number.
-    pub(in crate::server) fn spawn(&self, future: impl Future<Output = ()> + Send + 'static) -> u64 {
+    pub(in crate::server) fn spawn(
+        &self,
+        future: impl Future<Output = ()> + Send + 'static,
+    ) -> u64 {
         let id = {
             let mut live = lock(&self.shared.live);
             live.next += 1;
@@ -83,8 +89,8 @@ impl<E: Env> Tasks<E> {
             id
         };
         let ended = Ended { id, shared: Arc::clone(&self.shared) };
-        // The two are dropped in this order, even if the task never begins. So the future has released its resources
-        // before its end is reported.
+        // The two are dropped in this order, even if the task never begins. So the future has
+        // released its resources before its end is reported.
         let parts = (future, ended);
         let task = self.env.spawn(async move {
             let (future, _ended) = parts;
@@ -130,8 +136,8 @@ impl<E: Env> Tasks<E> {
     }
 }
 
-/// Locks a mutex even if a thread panicked while holding it. The data stays usable, because every critical section here
-/// is a few moves.
+/// Locks a mutex even if a thread panicked while holding it. The data stays usable, because every
+/// critical section here is a few moves.
 pub(in crate::server) fn lock<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
@@ -140,7 +146,11 @@ pub(in crate::server) fn lock<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, 
 pub(in crate::server) type Boxed<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// Returns whether a future ended in time.
-pub(in crate::server) async fn within<E: Env>(env: &E, span_ns: u64, future: impl Future<Output = ()>) -> bool {
+pub(in crate::server) async fn within<E: Env>(
+    env: &E,
+    span_ns: u64,
+    future: impl Future<Output = ()>,
+) -> bool {
     tokio::select! {
         biased;
         () = future => true,

@@ -1,12 +1,13 @@
 //! Durable writes that bypass the page cache.
 //!
-//! The device reads the bytes from one place. The page cache would make new pages for them, look for these pages at the
-//! sync, and push out pages that are still read. Nobody reads the new bytes soon, since the newest entries are in memory.
-//! A batch of 1 MiB takes 760 us instead of 910. Short writes gain nothing. Long ones stay with the page cache, which
-//! writes one part while the next is copied.
+//! The device reads the bytes from one place. The page cache would make new pages for them, look
+//! for these pages at the sync, and push out pages that are still read. Nobody reads the new bytes
+//! soon, since the newest entries are in memory. A batch of 1 MiB takes 760 us instead of 910.
+//! Short writes gain nothing. Long ones stay with the page cache, which writes one part while the
+//! next is copied.
 //!
-//! Not every file system supports this, and some refuse certain places in a file. Neither is known beforehand. The page
-//! cache takes the bytes in these cases.
+//! Not every file system supports this, and some refuse certain places in a file. Neither is known
+//! beforehand. The page cache takes the bytes in these cases.
 
 use std::fs::File;
 use std::io::{self, ErrorKind};
@@ -29,28 +30,33 @@ const LARGE_PAGE_BYTES: usize = 2 << 20;
 /// Writes bytes and bypasses the page cache.
 #[derive(Debug, Default)]
 pub(super) struct Direct {
-    /// The buffer to which each write is copied first. It is a large page if there is one, because a device reads that in
-    /// one piece. It exists from the first write on.
+    /// The buffer to which each write is copied first. It is a large page if there is one, because
+    /// a device reads that in one piece. It exists from the first write on.
     memory: Option<MmapMut>,
     /// Refusals since the last success.
     refusals: u32,
 }
 
 impl Direct {
-    /// Writes the bytes if the file system can do it. If it returns false, any bytes may be in their place, and all of
-    /// them must be written in another way.
+    /// Writes the bytes if the file system can do it. If it returns false, any bytes may be in
+    /// their place, and all of them must be written in another way.
     ///
     /// # Errors
     /// The operating system's errors, except for places that it refuses.
     pub(super) fn write(&mut self, file: &File, offset: u64, bytes: &[u8]) -> io::Result<bool> {
-        if self.refusals >= REFUSALS_MAX || !LENGTHS.contains(&bytes.len()) || !set_direct(file, true)? {
+        if self.refusals >= REFUSALS_MAX
+            || !LENGTHS.contains(&bytes.len())
+            || !set_direct(file, true)?
+        {
             return Ok(false);
         }
         let written = self.copied(bytes).map(|copied| file.write_all_at(copied, offset));
         set_direct(file, false)?;
         let written = written.unwrap_or(Err(ErrorKind::InvalidInput.into()));
         match written {
-            Err(error) if matches!(error.kind(), ErrorKind::InvalidInput | ErrorKind::Unsupported) => {
+            Err(error)
+                if matches!(error.kind(), ErrorKind::InvalidInput | ErrorKind::Unsupported) =>
+            {
                 self.refusals += 1;
                 Ok(false)
             }
@@ -79,16 +85,16 @@ fn allocate() -> io::Result<MmapMut> {
     let memory = MmapMut::map_anon(2 * LARGE_PAGE_BYTES)?;
     #[cfg(target_os = "linux")]
     {
-        // The program around the server may fork during a direct write. If the child shared these pages, the file could get
-        // other bytes than were copied here (open(2), `O_DIRECT`).
+        // The program around the server may fork during a direct write. If the child shared these
+        // pages, the file could get other bytes than were copied here (open(2), `O_DIRECT`).
         memory.advise(memmap2::Advice::DontFork)?;
         let _ = memory.advise(memmap2::Advice::HugePage); // only a hint
     }
     Ok(memory)
 }
 
-/// Turns direct writes on or off. Returns whether the file system supports that. Only one operation at a time uses a
-/// file, so no other one is affected.
+/// Turns direct writes on or off. Returns whether the file system supports that. Only one operation
+/// at a time uses a file, so no other one is affected.
 #[cfg(target_os = "linux")]
 fn set_direct(file: &File, is_direct: bool) -> io::Result<bool> {
     match fcntl_setfl(file, if is_direct { OFlags::DIRECT } else { OFlags::empty() }) {
@@ -116,8 +122,10 @@ mod tests {
 
     /// An empty file without a name.
     fn scratch() -> File {
-        let mut paths = (0..100).map(|number| std::env::temp_dir().join(format!("squall-direct-{number}")));
-        let (file, path) = paths.find_map(|path| Some((File::create_new(&path).ok()?, path))).expect("a new file");
+        let mut paths =
+            (0..100).map(|number| std::env::temp_dir().join(format!("squall-direct-{number}")));
+        let (file, path) =
+            paths.find_map(|path| Some((File::create_new(&path).ok()?, path))).expect("a new file");
         std::fs::remove_file(path).expect("it was just made");
         file
     }
@@ -131,7 +139,10 @@ mod tests {
     fn write(direct: &mut Direct, offset: u64, len: usize) -> bool {
         let (file, bytes) = (scratch(), (0..251).cycle().take(len).collect::<Vec<u8>>());
         let is_written = direct.write(&file, offset, &bytes).expect("a refusal is no error");
-        assert!(!fcntl_getfl(&file).expect("flags").contains(OFlags::DIRECT), "later operations need the page cache");
+        assert!(
+            !fcntl_getfl(&file).expect("flags").contains(OFlags::DIRECT),
+            "later operations need the page cache"
+        );
         if is_written {
             let mut found = vec![0; len];
             file.read_exact_at(&mut found, offset).expect("it was written");
@@ -143,7 +154,9 @@ mod tests {
     #[test]
     fn writes_of_middle_length_bypass_the_page_cache_where_that_is_possible() {
         let mut direct = Direct::default();
-        for (len, gains) in [(SHORTEST - 4096, false), (SHORTEST, true), (LONGEST, true), (LONGEST + 4096, false)] {
+        for (len, gains) in
+            [(SHORTEST - 4096, false), (SHORTEST, true), (LONGEST, true), (LONGEST + 4096, false)]
+        {
             assert_eq!(write(&mut direct, 4096, len), gains && is_supported(4096), "{len} bytes");
         }
     }
@@ -153,12 +166,20 @@ mod tests {
         let memory = allocate().expect("memory");
         let has_it = |line: &str| {
             let (from, to) = line.split(' ').next()?.split_once('-')?;
-            Some((usize::from_str_radix(from, 16).ok()?..usize::from_str_radix(to, 16).ok()?).contains(&memory.as_ptr().addr()))
+            Some(
+                (usize::from_str_radix(from, 16).ok()?..usize::from_str_radix(to, 16).ok()?)
+                    .contains(&memory.as_ptr().addr()),
+            )
         };
-        let maps = std::fs::read_to_string("/proc/self/smaps").expect("the mappings of this process");
+        let maps =
+            std::fs::read_to_string("/proc/self/smaps").expect("the mappings of this process");
         let mut lines = maps.lines().skip_while(|line| has_it(line) != Some(true));
-        let flags = lines.find(|line| line.starts_with("VmFlags:")).expect("the flags of the buffer");
-        assert!(flags.split(' ').any(|flag| flag == "dc"), "found {flags}, expected `dc`: do not copy on fork");
+        let flags =
+            lines.find(|line| line.starts_with("VmFlags:")).expect("the flags of the buffer");
+        assert!(
+            flags.split(' ').any(|flag| flag == "dc"),
+            "found {flags}, expected `dc`: do not copy on fork"
+        );
     }
 
     /// Most file systems refuse an odd offset.
@@ -166,9 +187,11 @@ mod tests {
     fn only_refusals_in_a_row_end_the_attempts() {
         let mut direct = Direct::default();
         let (takes_aligned, takes_odd) = (is_supported(0), is_supported(1));
-        for (refusals, continues) in
-            [(REFUSALS_MAX - 1, takes_aligned), (REFUSALS_MAX - 1, takes_aligned), (REFUSALS_MAX, takes_odd)]
-        {
+        for (refusals, continues) in [
+            (REFUSALS_MAX - 1, takes_aligned),
+            (REFUSALS_MAX - 1, takes_aligned),
+            (REFUSALS_MAX, takes_odd),
+        ] {
             (0..refusals).for_each(|_| assert_eq!(write(&mut direct, 1, SHORTEST), takes_odd));
             assert_eq!(write(&mut direct, 0, SHORTEST), continues, "after {refusals} refusals");
         }

@@ -1,12 +1,13 @@
 //! Opening a server's folder: make it, lock it, count the boot.
 //!
-//! When [`Folder::open`] returns, everything that it made is durable, above all the boot's number. If a number were used
-//! twice, two boots could take each other's completions for their own.
+//! When [`Folder::open`] returns, everything that it made is durable, above all the boot's number.
+//! If a number were used twice, two boots could take each other's completions for their own.
 //!
-//! This holds even if syncs failed in earlier starts. A later sync does not report the data that an earlier one failed to
-//! write. So each start writes the boot file anew and renames it anew. `log` is renamed anew until a start has synced its
-//! name, and only then is there a boot file. The folders above are left to the file system: one with a journal accepts no
-//! more changes after it could not write the journal.
+//! This holds even if syncs failed in earlier starts. A later sync does not report the data that an
+//! earlier one failed to write. So each start writes the boot file anew and renames it anew. `log`
+//! is renamed anew until a start has synced its name, and only then is there a boot file. The
+//! folders above are left to the file system: one with a journal accepts no more changes after it
+//! could not write the journal.
 //!
 //! Not here: operations in the open folder (`real`).
 
@@ -35,7 +36,8 @@ pub(super) const LOG: &str = "log";
 /// The temporary name of `log` at the first start.
 const LOG_ASIDE: &str = "log.new";
 
-/// A file that each start makes and removes. It shows at once, and not at the first vote, that `log` belongs to another user.
+/// A file that each start makes and removes. It shows at once, and not at the first vote, that
+/// `log` belongs to another user.
 pub(super) const PROBE: &str = "probe.new";
 
 /// Longer than any boot file.
@@ -66,7 +68,8 @@ pub struct Folder {
     pub files: Files,
 }
 
-/// The reason why a folder cannot be used. Its content has not changed, except that a boot number may have been used up.
+/// The reason why a folder cannot be used. Its content has not changed, except that a boot number
+/// may have been used up.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
     /// The path, or one above it, leads to something else than a folder.
@@ -92,7 +95,9 @@ pub enum OpenError {
         found: String,
     },
     /// The boot number was removed. A new count could repeat numbers that the log was written with.
-    #[error("{path}: found no boot number beside a log that holds `{log}`, expected both or neither")]
+    #[error(
+        "{path}: found no boot number beside a log that holds `{log}`, expected both or neither"
+    )]
     BootMissing {
         /// The boot file.
         path: PathBuf,
@@ -115,7 +120,8 @@ impl Folder {
     ///
     /// # Errors
     ///
-    /// If the folder cannot be made, written or locked, or if a server did not write the boot number in it.
+    /// If the folder cannot be made, written or locked, or if a server did not write the boot
+    /// number in it.
     pub fn open(path: &Path) -> Result<Self, OpenError> {
         make(path)?;
         // The working directory may change later.
@@ -133,11 +139,17 @@ impl Folder {
             sync_above(&path)?;
         }
         let boot = next_boot(&path, last)?;
-        // On a full disk, this makes the room for what follows. If there is no such file, nothing was set aside.
+        // On a full disk, this makes the room for what follows. If there is no such file, nothing
+        // was set aside.
         let _ = fs::remove_file(log.join(&*reserve_name().0));
         log_folder.sync_all().map_err(failed(&log, "synced"))?;
         match write_boot(&path, &folder, boot) {
-            Err(failure) if matches!(failure.source.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded) => {
+            Err(failure)
+                if matches!(
+                    failure.source.kind(),
+                    ErrorKind::StorageFull | ErrorKind::QuotaExceeded
+                ) =>
+            {
                 make_room(&log);
                 log_folder.sync_all().map_err(failed(&log, "synced"))?;
                 write_boot(&path, &folder, boot)?;
@@ -148,45 +160,68 @@ impl Folder {
     }
 }
 
-/// The reason why a start would refuse the folder of a running server, apart from the files that the server uses.
+/// The reason why a start would refuse the folder of a running server, apart from the files that
+/// the server uses.
 pub(in crate::server) fn obstacle_to_start(log: &Path) -> Option<String> {
     let folder = log.parent()?;
     // Other errors may pass, such as a lack of descriptors.
-    if let Err(error @ (OpenError::BootDamaged { .. } | OpenError::BootMissing { .. })) = last_boot(folder, log) {
+    if let Err(error @ (OpenError::BootDamaged { .. } | OpenError::BootMissing { .. })) =
+        last_boot(folder, log)
+    {
         return Some(format!("{error}; run `squallctl wal repair` before the next start"));
     }
 
     let names = Vec::from_iter(list(log).into_iter().flatten().map(|(file, _)| file));
-    if let Some(file) = names.iter().find(|file| Owner::of(file) == Owner::Unknown && &*file.0 != MARKER) {
+    if let Some(file) =
+        names.iter().find(|file| Owner::of(file) == Owner::Unknown && &*file.0 != MARKER)
+    {
         let path = log.join(&*file.0);
-        return Some(format!("{}: found an unknown file, expected only those of the log; move it elsewhere", path.display()));
+        return Some(format!(
+            "{}: found an unknown file, expected only those of the log; move it elsewhere",
+            path.display()
+        ));
     }
 
-    let is_written = |file: &&FileName| matches!(Owner::of(file), Owner::Segment(_) | Owner::Identity) || &*file.0 == "member";
+    let is_written = |file: &&FileName| {
+        matches!(Owner::of(file), Owner::Segment(_) | Owner::Identity) || &*file.0 == "member"
+    };
     let in_log = names.iter().filter(is_written).map(|file| log.join(&*file.0));
-    let mut written = [folder.to_owned(), log.to_owned(), folder.join(LOCK)].into_iter().chain(in_log);
+    let mut written =
+        [folder.to_owned(), log.to_owned(), folder.join(LOCK)].into_iter().chain(in_log);
     let missing = written.find_map(|path| missing_right(&path, Access::READ_OK | Access::WRITE_OK));
-    missing.or_else(|| missing_right(&folder.join(BOOT), Access::READ_OK)).or_else(|| peers::mistake_in(folder))
+    missing
+        .or_else(|| missing_right(&folder.join(BOOT), Access::READ_OK))
+        .or_else(|| peers::mistake_in(folder))
 }
 
-/// An open file stays usable after its owner or its mode has changed, but the next start must open it again.
+/// An open file stays usable after its owner or its mode has changed, but the next start must open
+/// it again.
 fn missing_right(path: &Path, rights: Access) -> Option<String> {
     let error = rustix::fs::accessat(CWD, path, rights, AtFlags::EACCESS).err()?;
     let lasts = [Errno::ACCESS, Errno::ROFS].contains(&error);
-    lasts.then(|| format!("{}: cannot be opened: {error}; correct its owner, its mode or its mount", path.display()))
+    lasts.then(|| {
+        format!(
+            "{}: cannot be opened: {error}; correct its owner, its mode or its mount",
+            path.display()
+        )
+    })
 }
 
-/// Removes files that the recovery would remove first: unfinished snapshots, and segments that got space but no header. The
-/// allocation that filled the disk may have left one of them.
+/// Removes files that the recovery would remove first: unfinished snapshots, and segments that got
+/// space but no header. The allocation that filled the disk may have left one of them.
 fn make_room(log: &Path) {
     let is_blank = |path: &Path| {
         let mut first = Vec::new();
-        File::open(path).and_then(|file| file.take(SECTOR_BYTES as u64).read_to_end(&mut first)).is_ok()
+        File::open(path)
+            .and_then(|file| file.take(SECTOR_BYTES as u64).read_to_end(&mut first))
+            .is_ok()
             && first.iter().all(|byte| *byte == 0)
     };
     for entry in fs::read_dir(log).into_iter().flatten().flatten() {
         let owner = Owner::of(&entry.file_name().to_string_lossy().as_ref().into());
-        if matches!(owner, Owner::UnfinishedSnapshot(_)) || matches!(owner, Owner::Unfinished(_)) && is_blank(&entry.path()) {
+        if matches!(owner, Owner::UnfinishedSnapshot(_))
+            || matches!(owner, Owner::Unfinished(_)) && is_blank(&entry.path())
+        {
             // The next attempt to write the boot number reports what is still wrong.
             let _ = fs::remove_file(entry.path());
         }
@@ -210,8 +245,8 @@ pub(in crate::server) fn open_folder(path: &Path) -> Result<File, Failure> {
 
 /// The lock of a server's folder.
 ///
-/// Dropping it unlocks the file. Closing the file would not be enough: a child process that another thread is starting has
-/// inherited it, and would hold the lock for a moment longer.
+/// Dropping it unlocks the file. Closing the file would not be enough: a child process that another
+/// thread is starting has inherited it, and would hold the lock for a moment longer.
 #[derive(Debug)]
 pub(super) struct Lock(pub(super) File);
 
@@ -239,12 +274,17 @@ pub(super) fn lock(folder: &Path) -> Result<Lock, OpenError> {
     }
 }
 
-/// Locks the log's own folder. A tool may reach it by a link or a mount, and then cannot find the server's folder.
-pub(super) fn lock_log(log: &Path, try_lock: fn(&File) -> Result<(), TryLockError>) -> Result<Lock, OpenError> {
+/// Locks the log's own folder. A tool may reach it by a link or a mount, and then cannot find the
+/// server's folder.
+pub(super) fn lock_log(
+    log: &Path,
+    try_lock: fn(&File) -> Result<(), TryLockError>,
+) -> Result<Lock, OpenError> {
     let folder = open_folder(log)?;
     match try_lock(&folder) {
         Err(TryLockError::WouldBlock) => Err(OpenError::Locked { path: log.to_owned() }),
-        // Some file systems, such as NFS, lock no folders. The lock file still protects the usual paths.
+        // Some file systems, such as NFS, lock no folders. The lock file still protects the usual
+        // paths.
         Ok(()) | Err(TryLockError::Error(_)) => Ok(Lock(folder)),
     }
 }
@@ -304,14 +344,19 @@ fn check_unused(folder: &Path, log: &Path) -> Result<(), OpenError> {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
         found => found.map_err(failed(log, "listed"))?,
     };
-    match found.into_iter().find(|(file, _)| &*file.0 != PROBE && !matches!(Owner::of(file), Owner::Foreign | Owner::Identity)) {
-        Some((file, _)) => Err(OpenError::BootMissing { path: folder.join(BOOT), log: file.to_string() }),
+    match found.into_iter().find(|(file, _)| {
+        &*file.0 != PROBE && !matches!(Owner::of(file), Owner::Foreign | Owner::Identity)
+    }) {
+        Some((file, _)) => {
+            Err(OpenError::BootMissing { path: folder.join(BOOT), log: file.to_string() })
+        }
         None => Ok(()),
     }
 }
 
-/// Renames an empty folder and back, so that the next sync of the folder around it writes the name. A folder that cannot be moved,
-/// because it is on another device, was not made by us. Nor was a link, which a kill between the renames would lose.
+/// Renames an empty folder and back, so that the next sync of the folder around it writes the name.
+/// A folder that cannot be moved, because it is on another device, was not made by us. Nor was a
+/// link, which a kill between the renames would lose.
 fn name_anew(folder: &Path, log: &Path) -> Result<(), OpenError> {
     let aside = folder.join(LOG_ASIDE);
     let _ = fs::remove_dir(&aside); // left by a start that was killed
@@ -321,7 +366,8 @@ fn name_anew(folder: &Path, log: &Path) -> Result<(), OpenError> {
     Ok(())
 }
 
-/// Makes the path to this folder durable. Some folders above it may be new, made by this start or by one that was killed.
+/// Makes the path to this folder durable. Some folders above it may be new, made by this start or
+/// by one that was killed.
 pub(in crate::server) fn sync_above(folder: &Path) -> Result<(), Failure> {
     for above in above_on_its_file_system(folder)? {
         match File::open(above).and_then(|above| above.sync_all()) {
@@ -334,12 +380,16 @@ pub(in crate::server) fn sync_above(folder: &Path) -> Result<(), Failure> {
     Ok(())
 }
 
-/// The folders above one, within its file system. The root of a file system existed before anything could be made in it,
-/// and so did its mount point. The file systems above may be read-only, or unable to sync folders.
+/// The folders above one, within its file system. The root of a file system existed before anything
+/// could be made in it, and so did its mount point. The file systems above may be read-only, or
+/// unable to sync folders.
 fn above_on_its_file_system(folder: &Path) -> Result<impl Iterator<Item = &Path>, Failure> {
     let device = |path: &Path| fs::metadata(path).map(|metadata| metadata.dev());
     let own = device(folder).map_err(failed(folder, "looked at"))?;
-    Ok(folder.ancestors().skip(1).take_while(move |above| device(above).is_ok_and(|device| device == own)))
+    Ok(folder
+        .ancestors()
+        .skip(1)
+        .take_while(move |above| device(above).is_ok_and(|device| device == own)))
 }
 
 /// Replaces the boot file as a whole: after a power loss it is the old one or the new one.
@@ -376,10 +426,16 @@ mod tests {
     use crate::store::snapshot;
     use crate::types::{LogId, LogIndex};
 
-    /// The folders above a mount point are not ours to sync. Some file systems, such as `/proc`, cannot do it.
+    /// The folders above a mount point are not ours to sync. Some file systems, such as `/proc`,
+    /// cannot do it.
     #[test]
     fn folders_are_synced_up_to_the_root_of_their_file_system() {
-        let above = |path: &str| above_on_its_file_system(Path::new(path)).unwrap().map(Path::to_owned).collect::<Vec<_>>();
+        let above = |path: &str| {
+            above_on_its_file_system(Path::new(path))
+                .unwrap()
+                .map(Path::to_owned)
+                .collect::<Vec<_>>()
+        };
         let folder = fs::canonicalize(env!("CARGO_MANIFEST_DIR")).unwrap();
         assert_eq!(above(folder.to_str().unwrap())[0], folder.parent().unwrap());
         #[cfg(target_os = "linux")]
@@ -398,9 +454,13 @@ mod tests {
             (segment(3).file_name(), 0, true),
             (snapshot::file_name(last), 1, true),
         ];
-        files.iter().for_each(|(name, byte, _)| fs::write(log.join(&*name.0), [*byte; 600]).unwrap());
+        files
+            .iter()
+            .for_each(|(name, byte, _)| fs::write(log.join(&*name.0), [*byte; 600]).unwrap());
         make_room(&log);
-        files.iter().for_each(|(name, _, stays)| assert_eq!(log.join(&*name.0).exists(), *stays, "{name}"));
+        files
+            .iter()
+            .for_each(|(name, _, stays)| assert_eq!(log.join(&*name.0).exists(), *stays, "{name}"));
         fs::remove_dir_all(log).unwrap();
     }
 
@@ -414,7 +474,9 @@ mod tests {
         #![proptest_config(squall_effort::cases(256))]
 
         #[test]
-        fn reads_what_it_wrote_and_nothing_else(boot in any::<u32>(), at in any::<prop::sample::Index>(), byte in any::<u8>()) {
+        fn reads_what_it_wrote_and_nothing_else(
+            boot in any::<u32>(), at in any::<prop::sample::Index>(), byte in any::<u8>()
+        ) {
             let written = text(BootNumber(boot)).into_bytes();
             prop_assert_eq!(parse(&written), Some(BootNumber(boot)));
             let mut other = written.clone();

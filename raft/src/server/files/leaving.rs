@@ -1,8 +1,10 @@
-//! Folders of servers that ended during a disk operation. The next start in this process waits until they are free.
+//! Folders of servers that ended during a disk operation. The next start in this process waits
+//! until they are free.
 //!
 //! Another process finds such a folder locked, as if the server still ran.
 //!
-//! Not here: the lock itself (`real`), and the time of its release ([`crate::server::native::disk_thread`]).
+//! Not here: the lock itself (`real`), and the time of its release
+//! ([`crate::server::native::disk_thread`]).
 
 use std::path::{Path, PathBuf};
 use std::sync::{Condvar, Mutex};

@@ -8,8 +8,9 @@
 //!     log/           where operations act; only the store decides what lies in here
 //! ```
 //!
-//! Not here: the data and the time of each write (`store`), and the thread that waits for operations, which
-//! block. Only Unix is supported, for reads and writes at offsets and for syncs of folders.
+//! Not here: the data and the time of each write (`store`), and the thread that waits for
+//! operations, which block. Only Unix is supported, for reads and writes at offsets and for syncs
+//! of folders.
 //!
 //! Read next: the modules in the order of their declaration.
 
@@ -56,8 +57,9 @@ pub use super::env::peers_file::PeersPlace;
 pub use super::stores::folder_snapshots::FolderSnapshots;
 use crate::process::{DiskError, DiskOp, DiskReply};
 
-/// The most files that a folder has open at the same time: the idle ones, one or two that wait for a sync, the folder and
-/// the lock. The queue for snapshots has the folder open as well, and a few snapshots.
+/// The most files that a folder has open at the same time: the idle ones, one or two that wait for
+/// a sync, the folder and the lock. The queue for snapshots has the folder open as well, and a few
+/// snapshots.
 pub(super) const OPEN_FILES_MAX: usize = open::IDLE_MAX + 4 + 4;
 
 /// A disk that carries out the operations of a [`Process`](crate::process::Process).
@@ -85,7 +87,8 @@ impl<D: Disk + ?Sized> Disk for &mut D {
     }
 }
 
-/// An error of the operating system at a path. It is meant for people, and [`DiskError`] for programs.
+/// An error of the operating system at a path. It is meant for people, and [`DiskError`] for
+/// programs.
 #[derive(Debug, thiserror::Error)]
 #[error("{path}: cannot be {doing}: {source}")]
 pub struct Failure {
@@ -98,8 +101,8 @@ pub struct Failure {
 }
 
 impl Failure {
-    /// Returns whether no file could be opened because too many are open, in this process or on this machine. Then
-    /// nothing was done.
+    /// Returns whether no file could be opened because too many are open, in this process or on
+    /// this machine. Then nothing was done.
     pub(super) fn is_of_too_many_files(&self) -> bool {
         open::is_of_too_many_files(&self.source)
     }
@@ -112,6 +115,9 @@ impl From<Failure> for io::Error {
 }
 
 /// Turns an error of the operating system into a [`Failure`], for `map_err`.
-pub(in crate::server) fn failed(path: &Path, doing: &'static str) -> impl FnOnce(io::Error) -> Failure {
+pub(in crate::server) fn failed(
+    path: &Path,
+    doing: &'static str,
+) -> impl FnOnce(io::Error) -> Failure {
     move |source| Failure { path: path.to_owned(), doing, source }
 }

@@ -1,11 +1,13 @@
 //! The open files: those that wait for a sync, and a bounded number of others.
 //!
-//! A changed file stays open until it is synced or removed. That is faster, and it is also safer. The system reports a
-//! failed write-back only to handles that were open at that time, so a handle that is opened for the sync could miss the error.
+//! A changed file stays open until it is synced or removed. That is faster, and it is also safer.
+//! The system reports a failed write-back only to handles that were open at that time, so a handle
+//! that is opened for the sync could miss the error.
 //!
-//! Of the other files, the least recently used one is closed when there are too many, because a log may have more
-//! segments than a process may have files. It is also closed if no other file can be opened. So a log continues with a
-//! single spare descriptor, even if the rest of the process has taken all others.
+//! Of the other files, the least recently used one is closed when there are too many, because a log
+//! may have more segments than a process may have files. It is also closed if no other file can be
+//! opened. So a log continues with a single spare descriptor, even if the rest of the process has
+//! taken all others.
 //!
 //! Not here: the operations on these files (`real`).
 
@@ -19,7 +21,8 @@ use rustix::io::Errno;
 use super::private;
 use crate::process::FileName;
 
-/// The most files that stay open without need. A process may open at least 256, and needs most of them for connections.
+/// The most files that stay open without need. A process may open at least 256, and needs most of
+/// them for connections.
 pub(super) const IDLE_MAX: usize = 32;
 
 /// Open files by name.
@@ -44,13 +47,15 @@ impl OpenFile {
         &self.file
     }
 
-    /// The file, for operations that change it. It stays open until it is synced, even if the operation fails.
+    /// The file, for operations that change it. It stays open until it is synced, even if the
+    /// operation fails.
     pub(super) const fn writer(&mut self) -> &File {
         self.is_changed = true;
         &self.file
     }
 
-    /// Syncs the bytes, and the metadata that is needed to read them back, above all the length (fdatasync).
+    /// Syncs the bytes, and the metadata that is needed to read them back, above all the length
+    /// (fdatasync).
     pub(super) fn sync(&mut self) -> io::Result<()> {
         self.file.sync_data()?;
         self.is_changed = false;
@@ -125,7 +130,9 @@ impl OpenFiles {
 
 /// Returns whether a limit was reached, of this process (EMFILE) or of the machine (ENFILE).
 pub(super) fn is_of_too_many_files(error: &io::Error) -> bool {
-    [Errno::MFILE, Errno::NFILE].iter().any(|errno| error.raw_os_error() == Some(errno.raw_os_error()))
+    [Errno::MFILE, Errno::NFILE]
+        .iter()
+        .any(|errno| error.raw_os_error() == Some(errno.raw_os_error()))
 }
 
 #[cfg(test)]
@@ -134,7 +141,8 @@ mod tests {
 
     #[test]
     fn only_so_many_files_stay_open_and_those_that_were_changed_do() {
-        let names: Vec<FileName> = (0..3 * IDLE_MAX).map(|number| FileName::from(&*number.to_string())).collect();
+        let names: Vec<FileName> =
+            (0..3 * IDLE_MAX).map(|number| FileName::from(&*number.to_string())).collect();
         let mut open = OpenFiles::default();
         let null = Path::new("/dev/null");
         open.file(&names[0], null).unwrap().writer();

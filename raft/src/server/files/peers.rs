@@ -1,7 +1,8 @@
-//! The file `peers` in a server's folder: the address of each member, for an operator to read and to edit.
+//! The file `peers` in a server's folder: the address of each member, for an operator to read and
+//! to edit.
 //!
-//! It says where members are dialled, and never who is a member. A power loss may bring an older text back, but never a
-//! torn one, which a start would refuse.
+//! It says where members are dialled, and never who is a member. A power loss may bring an older
+//! text back, but never a torn one, which a start would refuse.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -20,8 +21,10 @@ use crate::types::NodeId;
 
 const NAME: &str = "peers";
 
-const HEAD: &str = "# One member on each line: its id and its address. If members have moved and cannot find each other, correct the\n\
-                    # addresses here. A running member reads this file each second. It does not change who is a member.\n";
+const HEAD: &str = "# One member on each line: its id and its address. If members have moved and \
+                    cannot find each other, correct the\n\
+                    # addresses here. A running member reads this file each second. It does not \
+                    change who is a member.\n";
 
 type Addresses = BTreeMap<NodeId, String>;
 
@@ -77,33 +80,49 @@ impl PeersFile {
     }
 
     /// Runs [`Self::exchange`] where it may block. The file comes back with the result.
-    pub fn begin_exchange(mut self, status: Status) -> oneshot::Receiver<(Result<Addresses, String>, Self)> {
+    pub fn begin_exchange(
+        mut self,
+        status: Status,
+    ) -> oneshot::Receiver<(Result<Addresses, String>, Self)> {
         let (done, result) = oneshot::channel();
-        Arc::clone(&self.place).begin(Box::new(move || drop(done.send((self.exchange(&status), self)))));
+        Arc::clone(&self.place)
+            .begin(Box::new(move || drop(done.send((self.exchange(&status), self)))));
         result
     }
 
-    /// Returns the lines that an operator has edited since the last call. If there are none, writes the member's addresses. This
-    /// blocks.
+    /// Returns the lines that an operator has edited since the last call. If there are none, writes
+    /// the member's addresses. This blocks.
     ///
     /// # Errors
     /// Once for each mistake in the file, which then stays as it is.
     fn exchange(&mut self, status: &Status) -> Result<Addresses, String> {
         match self.read_or_write(status) {
-            Err(why) if self.told.replace(why.clone()).as_ref() == Some(&why) => Ok(Addresses::new()),
+            Err(why) if self.told.replace(why.clone()).as_ref() == Some(&why) => {
+                Ok(Addresses::new())
+            }
             result => result.inspect(|_| self.told = None),
         }
     }
 
     fn read_or_write(&mut self, status: &Status) -> Result<Addresses, String> {
         let before = std::mem::replace(&mut self.known, read(&*self.place)?);
-        let edited =
-            Addresses::from_iter(self.known.clone().into_iter().filter(|(node, address)| before.get(node) != Some(address)));
-        let present = Addresses::from_iter(status.members.iter().filter_map(|member| Some((member.id, member.address.clone()?))));
+        let edited = Addresses::from_iter(
+            self.known
+                .clone()
+                .into_iter()
+                .filter(|(node, address)| before.get(node) != Some(address)),
+        );
+        let present = Addresses::from_iter(
+            status.members.iter().filter_map(|member| Some((member.id, member.address.clone()?))),
+        );
         if edited.is_empty() && present != self.known && status.member(status.id).is_some() {
-            let text = String::from_iter(present.iter().map(|(node, address)| format!("{node} {address}\n")));
+            let text = String::from_iter(
+                present.iter().map(|(node, address)| format!("{node} {address}\n")),
+            );
             let written = self.place.replace([HEAD, &text].concat());
-            written.map_err(|error| format!("{}: cannot be written: {error}", self.path().display()))?;
+            written.map_err(|error| {
+                format!("{}: cannot be written: {error}", self.path().display())
+            })?;
             self.known = present;
         }
         Ok(edited)
@@ -115,7 +134,11 @@ pub(super) fn mistake_in(folder: &Path) -> Option<String> {
     let path = folder.join(NAME);
     match fs::read(&path) {
         // Other errors may pass, such as a lack of descriptors.
-        Err(error) if !matches!(error.kind(), ErrorKind::PermissionDenied | ErrorKind::IsADirectory) => None,
+        Err(error)
+            if !matches!(error.kind(), ErrorKind::PermissionDenied | ErrorKind::IsADirectory) =>
+        {
+            None
+        }
         content => addresses_in(&path, content).err(),
     }
 }
@@ -126,16 +149,19 @@ fn read(place: &dyn PeersPlace) -> Result<Addresses, String> {
 
 fn addresses_in(path: &Path, content: io::Result<Vec<u8>>) -> Result<Addresses, String> {
     match content {
-        Ok(bytes) => parse(&decode(&bytes)).map_err(|(line, why)| format!("{}:{line}: {why}", path.display())),
+        Ok(bytes) => parse(&decode(&bytes))
+            .map_err(|(line, why)| format!("{}:{line}: {why}", path.display())),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(Addresses::new()),
         Err(error) => Err(format!("{}: cannot be read: {error}", path.display())),
     }
 }
 
-/// The text of a file in UTF-8, or in UTF-16 with its mark. A crash may leave zeros in a file that was not synced.
+/// The text of a file in UTF-8, or in UTF-16 with its mark. A crash may leave zeros in a file that
+/// was not synced.
 fn decode(bytes: &[u8]) -> String {
-    let wide =
-        |unit: fn([u8; 2]) -> u16| String::from_utf16_lossy(&Vec::from_iter(bytes.as_chunks().0.iter().copied().map(unit)));
+    let wide = |unit: fn([u8; 2]) -> u16| {
+        String::from_utf16_lossy(&Vec::from_iter(bytes.as_chunks().0.iter().copied().map(unit)))
+    };
     let text = match bytes {
         [0xff, 0xfe, ..] => wide(u16::from_le_bytes),
         [0xfe, 0xff, ..] => wide(u16::from_be_bytes),
@@ -157,11 +183,17 @@ fn parse(text: &str) -> Result<Addresses, (usize, String)> {
             let found = content.escape_debug();
             return Err((
                 number,
-                format!("found `{found}`, expected the id and the address of a member, such as `7 10.0.0.4:7000`"),
+                format!(
+                    "found `{found}`, expected the id and the address of a member, such as `7 \
+                     10.0.0.4:7000`"
+                ),
             ));
         };
         if addresses.insert(NodeId(node), address.to_owned()).is_some() {
-            return Err((number, format!("found member {node} again, expected one line for each member")));
+            return Err((
+                number,
+                format!("found member {node} again, expected one line for each member"),
+            ));
         }
     }
     Ok(addresses)
@@ -176,14 +208,21 @@ mod tests {
         let text = "\u{feff}# members\r\n\r\n 7\thost:1  # moved\r8 [::1]:2";
         let wide = Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes));
         for bytes in [text.as_bytes(), &wide] {
-            assert_eq!(parse(&decode(bytes)), Ok([(NodeId(7), "host:1".into()), (NodeId(8), "[::1]:2".into())].into()));
+            assert_eq!(
+                parse(&decode(bytes)),
+                Ok([(NodeId(7), "host:1".into()), (NodeId(8), "[::1]:2".into())].into())
+            );
         }
     }
 
     #[test]
     fn a_mistake_is_named_with_its_line() {
         for wrong in ["7", "7 host", "seven host:1", "7 host:1 more", "1 other:1"] {
-            assert_eq!(parse(&format!("1 a:1\n\n{wrong}\n")).map_err(|(line, _)| line), Err(3), "{wrong}");
+            assert_eq!(
+                parse(&format!("1 a:1\n\n{wrong}\n")).map_err(|(line, _)| line),
+                Err(3),
+                "{wrong}"
+            );
         }
     }
 }

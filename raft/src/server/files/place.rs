@@ -41,7 +41,8 @@ pub struct Place {
 }
 
 impl Place {
-    /// Finds the log of a server's folder. Any other folder counts as a log itself. Creates nothing.
+    /// Finds the log of a server's folder. Any other folder counts as a log itself. Creates
+    /// nothing.
     ///
     /// # Errors
     /// If there is no such folder.
@@ -56,8 +57,12 @@ impl Place {
             return Ok(Self { log: path.join(LOG), server: Some(path) });
         }
         // If the log is a link to another volume, the server's folder is above the link.
-        let above = |log: &Path| log.parent().filter(|above| log.ends_with(LOG) && is_server(above)).map(Path::to_owned);
-        let Some(server) = above(&named).or_else(|| above(&path)) else { return Ok(Self { log: path, server: None }) };
+        let above = |log: &Path| {
+            log.parent().filter(|above| log.ends_with(LOG) && is_server(above)).map(Path::to_owned)
+        };
+        let Some(server) = above(&named).or_else(|| above(&path)) else {
+            return Ok(Self { log: path, server: None });
+        };
         let server = fs::canonicalize(&server).map_err(failed(&server, "found"))?;
         Ok(Self { log: server.join(LOG), server: Some(server) })
     }
@@ -70,17 +75,23 @@ impl Place {
         self.server.as_ref().map_or(Ok(None), |server| folder::last_boot(server, &self.log))
     }
 
-    /// The obstacles that a start would meet before it reads the log, in that order. A running server is not included.
-    /// Changes nothing.
+    /// The obstacles that a start would meet before it reads the log, in that order. A running
+    /// server is not included. Changes nothing.
     #[must_use]
     pub fn obstacles(&self) -> Vec<OpenError> {
         let Some(server) = &self.server else { return Vec::new() };
-        let look = |path: PathBuf, doing| may_write(&path).map_err(failed(&path, doing)).map_err(OpenError::from);
+        let look = |path: PathBuf, doing| {
+            may_write(&path).map_err(failed(&path, doing)).map_err(OpenError::from)
+        };
         match fs::metadata(&self.log) {
-            Ok(log) if !log.is_dir() => return vec![OpenError::NotAFolder { path: self.log.clone(), found: "a file" }],
-            // The log is a link to a missing target, perhaps a volume that is not mounted. A start makes a log that is
-            // missing altogether.
-            Err(error) if fs::symlink_metadata(&self.log).is_ok() => return vec![failed(&self.log, "found")(error).into()],
+            Ok(log) if !log.is_dir() => {
+                return vec![OpenError::NotAFolder { path: self.log.clone(), found: "a file" }];
+            }
+            // The log is a link to a missing target, perhaps a volume that is not mounted. A start
+            // makes a log that is missing altogether.
+            Err(error) if fs::symlink_metadata(&self.log).is_ok() => {
+                return vec![failed(&self.log, "found")(error).into()];
+            }
             _ => {}
         }
         let boot = self.last_boot().and_then(|last| folder::next_boot(server, last));
@@ -93,7 +104,8 @@ impl Place {
         looks.into_iter().filter_map(Result::err).collect()
     }
 
-    /// Sets the number of the last boot, so that the next start takes the number after it. The change is durable on return.
+    /// Sets the number of the last boot, so that the next start takes the number after it. The
+    /// change is durable on return.
     ///
     /// # Errors
     /// If the number cannot be written. Then the old or the new number is in effect.
@@ -102,7 +114,8 @@ impl Place {
         folder::write_boot(server, &open_folder(server)?, last)
     }
 
-    /// Returns whether a server uses the folder. Creates no file. If no server does, it holds a shared lock for a moment.
+    /// Returns whether a server uses the folder. Creates no file. If no server does, it holds a
+    /// shared lock for a moment.
     ///
     /// # Errors
     /// If the lock file exists and the lock cannot be tried.
@@ -120,7 +133,8 @@ impl Place {
     /// If a server runs, or the lock file exists and the lock cannot be tried.
     pub fn hold(&self) -> Result<Held, OpenError> {
         let server = self.server.as_deref().map(share_lock).transpose()?.flatten();
-        let log = self.log.is_dir().then(|| lock_log(&self.log, File::try_lock_shared)).transpose()?;
+        let log =
+            self.log.is_dir().then(|| lock_log(&self.log, File::try_lock_shared)).transpose()?;
         Ok(Held { _locks: [server, log] })
     }
 
@@ -130,13 +144,15 @@ impl Place {
         ReadOnly { log: self.log.clone(), has_server: self.server.is_some(), failure: None }
     }
 
-    /// Write access to the log's files. It holds the server's lock as long as the returned value lives. No boot is counted.
+    /// Write access to the log's files. It holds the server's lock as long as the returned value
+    /// lives. No boot is counted.
     ///
     /// # Errors
     /// If a server runs, or the lock cannot be taken.
     pub fn lock(&self) -> Result<Files, OpenError> {
         let folder = open_folder(&self.log)?;
-        let mut locks: Vec<Lock> = self.server.as_deref().map(lock).into_iter().collect::<Result<_, _>>()?;
+        let mut locks: Vec<Lock> =
+            self.server.as_deref().map(lock).into_iter().collect::<Result<_, _>>()?;
         locks.push(lock_log(&self.log, File::try_lock)?);
         Ok(Files::new(self.log.clone(), folder, locks))
     }
@@ -171,12 +187,16 @@ fn may_write(path: &Path) -> io::Result<()> {
         Ok(_) => (path, Access::WRITE_OK),
         // A start makes the file and the folder above it.
         Err(error) if error.kind() == ErrorKind::NotFound && !above.exists() => return Ok(()),
-        Err(error) if error.kind() == ErrorKind::NotFound => (above, Access::WRITE_OK | Access::EXEC_OK),
+        Err(error) if error.kind() == ErrorKind::NotFound => {
+            (above, Access::WRITE_OK | Access::EXEC_OK)
+        }
         Err(error) => return Err(error),
     };
     match accessat(CWD, there, access, AtFlags::EACCESS) {
         // The folder belongs to another user. The server may run as that user and have more rights.
-        Err(Errno::ACCESS) if fs::metadata(above)?.uid() != rustix::process::geteuid().as_raw() => Ok(()),
+        Err(Errno::ACCESS) if fs::metadata(above)?.uid() != rustix::process::geteuid().as_raw() => {
+            Ok(())
+        }
         result => Ok(result?),
     }
 }
@@ -185,7 +205,8 @@ fn may_write(path: &Path) -> io::Result<()> {
 #[derive(Debug)]
 pub struct ReadOnly {
     log: PathBuf,
-    /// True for a log in a server's folder. A start makes it if it is missing, and removes the probe of an earlier start.
+    /// True for a log in a server's folder. A start makes it if it is missing, and removes the
+    /// probe of an earlier start.
     has_server: bool,
     failure: Option<Failure>,
 }
@@ -226,7 +247,10 @@ impl ReadOnly {
 /// See [`Disk::room`]. Some file systems tell no size.
 pub(super) fn room_of(folder: &Path) -> Option<(u64, u64)> {
     let volume = rustix::fs::statvfs(folder).ok().filter(|volume| volume.f_blocks > 0)?;
-    Some((volume.f_bavail.saturating_mul(volume.f_frsize), volume.f_blocks.saturating_mul(volume.f_frsize)))
+    Some((
+        volume.f_bavail.saturating_mul(volume.f_frsize),
+        volume.f_blocks.saturating_mul(volume.f_frsize),
+    ))
 }
 
 impl Disk for ReadOnly {

@@ -1,6 +1,8 @@
-//! Makes files and folders that only their owner can use, because logs, snapshots and backups hold all data of a service.
+//! Makes files and folders that only their owner can use, because logs, snapshots and backups hold
+//! all data of a service.
 //!
-//! The mode is given at the creation, so there is no moment at which others could open a file. Existing modes stay.
+//! The mode is given at the creation, so there is no moment at which others could open a file.
+//! Existing modes stay.
 
 use std::fs::{DirBuilder, File, OpenOptions};
 use std::io;

@@ -27,14 +27,16 @@ use crate::store::names::Owner;
 /// The largest offset in a file. The operating system's offsets are signed.
 const FILE_LEN_MAX: u64 = i64::MAX.unsigned_abs();
 
-/// A durable write that is longer than this is written back in pieces of [`WRITE_BACK_BYTES`] while the rest is copied.
-/// So 16 MiB take 16 ms instead of 20, of which the copy takes 4. Shorter writes gain nothing on a device with a delay
-/// for each request. Some of them bypass the page cache instead (`direct`).
+/// A durable write that is longer than this is written back in pieces of [`WRITE_BACK_BYTES`] while
+/// the rest is copied. So 16 MiB take 16 ms instead of 20, of which the copy takes 4. Shorter
+/// writes gain nothing on a device with a delay for each request. Some of them bypass the page
+/// cache instead (`direct`).
 const WRITE_BACK_FROM_BYTES: usize = 8 << 20;
 const WRITE_BACK_BYTES: usize = 2 << 20;
 
-/// A write of this length without a sync is written back at once if it extends the file, as a part of a snapshot does. So a later sync
-/// has little left to do. Within a file it may be the space ahead of a log, whose pages are needed again.
+/// A write of this length without a sync is written back at once if it extends the file, as a part
+/// of a snapshot does. So a later sync has little left to do. Within a file it may be the space
+/// ahead of a log, whose pages are needed again.
 const LONG_WRITE_BYTES: usize = 256 << 10;
 
 /// The files of a locked folder. Dropping this value releases the lock.
@@ -43,11 +45,13 @@ pub struct Files {
     path: PathBuf,
     folder: File,
     open: OpenFiles,
-    /// True after a failed sync. The kernel forgets data that it could not write back, so the next sync would succeed without it.
+    /// True after a failed sync. The kernel forgets data that it could not write back, so the next
+    /// sync would succeed without it.
     has_lost_writes: bool,
     failure: Option<Failure>,
     direct: Direct,
-    /// The last field, because fields are dropped in this order and the locks must be released last.
+    /// The last field, because fields are dropped in this order and the locks must be released
+    /// last.
     locks: Arc<[Lock]>,
 }
 
@@ -87,13 +91,17 @@ impl Files {
         match op {
             DiskOp::Create { file } => self.create(file)?,
             DiskOp::Write { file, offset, bytes } => {
-                if bytes.len() >= LONG_WRITE_BYTES && self.file(file)?.reader().metadata()?.len() <= *offset {
+                if bytes.len() >= LONG_WRITE_BYTES
+                    && self.file(file)?.reader().metadata()?.len() <= *offset
+                {
                     self.write_in_pieces(file, *offset, bytes)?;
                 } else {
                     self.write(file, *offset, bytes, false)?;
                 }
             }
-            DiskOp::Read { file, offset, len } => return Ok(DiskReply::Bytes(self.read(file, *offset, *len)?)),
+            DiskOp::Read { file, offset, len } => {
+                return Ok(DiskReply::Bytes(self.read(file, *offset, *len)?));
+            }
             DiskOp::WriteSync { file, offset, bytes } => {
                 if bytes.len() > WRITE_BACK_FROM_BYTES {
                     self.write_in_pieces(file, *offset, bytes)?;
@@ -113,7 +121,9 @@ impl Files {
                 fs::remove_file(self.path_of(file)?)?;
                 self.open.remove(file);
             }
-            DiskOp::Truncate { file, len } => self.file(file)?.writer().set_len(within_max(Some(*len))?)?,
+            DiskOp::Truncate { file, len } => {
+                self.file(file)?.writer().set_len(within_max(Some(*len))?)?
+            }
             DiskOp::List => return Ok(DiskReply::Files(list(&self.path)?)),
         }
         Ok(DiskReply::Done)
@@ -126,8 +136,15 @@ impl Files {
         self.open.create(name, &self.path_of(name)?)
     }
 
-    /// Writes bytes. It bypasses the page cache if `may_be_direct` is set and the file system can do it.
-    fn write(&mut self, name: &FileName, offset: u64, bytes: &[u8], may_be_direct: bool) -> io::Result<()> {
+    /// Writes bytes. It bypasses the page cache if `may_be_direct` is set and the file system can
+    /// do it.
+    fn write(
+        &mut self,
+        name: &FileName,
+        offset: u64,
+        bytes: &[u8],
+        may_be_direct: bool,
+    ) -> io::Result<()> {
         let path = self.path_of(name)?;
         let file = self.open.file(name, &path)?;
         if bytes.is_empty() {
@@ -135,10 +152,19 @@ impl Files {
         }
         within_max(offset.checked_add(bytes.len() as u64))?;
         let file = file.writer();
-        if may_be_direct && self.direct.write(file, offset, bytes)? { Ok(()) } else { file.write_all_at(bytes, offset) }
+        if may_be_direct && self.direct.write(file, offset, bytes)? {
+            Ok(())
+        } else {
+            file.write_all_at(bytes, offset)
+        }
     }
 
-    fn write_in_pieces(&mut self, name: &FileName, mut offset: u64, bytes: &[u8]) -> io::Result<()> {
+    fn write_in_pieces(
+        &mut self,
+        name: &FileName,
+        mut offset: u64,
+        bytes: &[u8],
+    ) -> io::Result<()> {
         within_max(offset.checked_add(bytes.len() as u64))?;
         for piece in bytes.chunks(WRITE_BACK_BYTES) {
             self.write(name, offset, piece, false)?;
@@ -158,7 +184,8 @@ impl Files {
         read_at_most(file, offset, there)
     }
 
-    /// Checks that a name still leads to the open file, which outlives its removal. A read of no bytes serves as this probe.
+    /// Checks that a name still leads to the open file, which outlives its removal. A read of no
+    /// bytes serves as this probe.
     fn follow_name(&mut self, name: &FileName) -> io::Result<()> {
         let named = fs::metadata(self.path_of(name)?)?;
         if named.ino() != self.file(name)?.reader().metadata()?.ino() {
@@ -187,21 +214,27 @@ impl Files {
         self.open.file(name, &path)
     }
 
-    /// The path of a file. No file in this folder can have a name that is not plain, so such a name is not found.
+    /// The path of a file. No file in this folder can have a name that is not plain, so such a name
+    /// is not found.
     fn path_of(&self, name: &FileName) -> io::Result<PathBuf> {
         if name.is_plain() { Ok(self.path.join(&*name.0)) } else { Err(ErrorKind::NotFound.into()) }
     }
 
-    /// Syncs the bytes, and the metadata that is needed to read them back, above all the length (fdatasync).
+    /// Syncs the bytes, and the metadata that is needed to read them back, above all the length
+    /// (fdatasync).
     fn sync(&mut self, name: &FileName) -> io::Result<()> {
         let synced = self.file(name)?.sync();
-        // Nothing depends on an unfinished file. The node gives it up, and the next attempt begins anew.
-        let is_unfinished =
-            matches!(Owner::of(name), Owner::Unfinished(_) | Owner::UnfinishedSnapshot(_) | Owner::PartOfSnapshot(_));
+        // Nothing depends on an unfinished file. The node gives it up, and the next attempt begins
+        // anew.
+        let is_unfinished = matches!(
+            Owner::of(name),
+            Owner::Unfinished(_) | Owner::UnfinishedSnapshot(_) | Owner::PartOfSnapshot(_)
+        );
         if is_unfinished && synced.is_err() { synced } else { self.synced(synced) }
     }
 
-    /// Reserves space for a file. If the file system cannot reserve, the file only grows, and a full device is reported later.
+    /// Reserves space for a file. If the file system cannot reserve, the file only grows, and a
+    /// full device is reported later.
     fn allocate(&mut self, name: &FileName, len: u64) -> io::Result<()> {
         let file = self.file(name)?.writer();
         let len = within_max(Some(len))?;
@@ -241,7 +274,8 @@ impl Disk for Files {
     }
 }
 
-/// All entries of a folder, including those that are no files. The store decides whether they matter.
+/// All entries of a folder, including those that are no files. The store decides whether they
+/// matter.
 pub(in crate::server) fn list(folder: &Path) -> io::Result<Vec<(FileName, u64)>> {
     let mut files = Vec::new();
     for entry in fs::read_dir(folder)? {
@@ -262,8 +296,8 @@ fn within_max(len: Option<u64>) -> io::Result<u64> {
     len.filter(|len| *len <= FILE_LEN_MAX).ok_or_else(|| ErrorKind::FileTooLarge.into())
 }
 
-/// Asks for a part of a file to be written back, and does not wait. Pages in flight stay in memory. The result of the request does not
-/// matter, because the sync reports all errors.
+/// Asks for a part of a file to be written back, and does not wait. Pages in flight stay in memory.
+/// The result of the request does not matter, because the sync reports all errors.
 #[cfg(target_os = "linux")]
 fn begin_write_back(file: &File, offset: u64, len: u64) {
     let _ = rustix::fs::fadvise(file, offset, NonZeroU64::new(len), Advice::DontNeed);
@@ -273,8 +307,9 @@ fn begin_write_back(file: &File, offset: u64, len: u64) {
 #[cfg(not(target_os = "linux"))]
 fn begin_write_back(_: &File, _: u64, _: u64) {}
 
-/// The answers of file systems that cannot reserve space. ZFS on FreeBSD answers `EINVAL`, which means nothing else here because the
-/// length is checked before. `ENOTSUP` differs from `EOPNOTSUPP` on macOS.
+/// The answers of file systems that cannot reserve space. ZFS on FreeBSD answers `EINVAL`, which
+/// means nothing else here because the length is checked before. `ENOTSUP` differs from
+/// `EOPNOTSUPP` on macOS.
 const UNSUPPORTED: [Errno; 4] = [Errno::OPNOTSUPP, Errno::NOTSUP, Errno::NOSYS, Errno::INVAL];
 
 /// The result of reserving space, if nothing failed.
@@ -284,7 +319,8 @@ pub(super) enum Reserved {
     Unsupported,
 }
 
-/// Repeats a call that a signal has interrupted, because the standard library does not wrap this call.
+/// Repeats a call that a signal has interrupted, because the standard library does not wrap this
+/// call.
 pub(super) fn reserve(mut attempt: impl FnMut() -> Result<(), Errno>) -> io::Result<Reserved> {
     loop {
         match attempt() {
@@ -330,10 +366,14 @@ pub(super) fn read_at_most(file: &impl ReadAt, offset: u64, len: u64) -> io::Res
 pub(super) fn disk_error(op: &DiskOp, kind: ErrorKind) -> DiskError {
     match (kind, op) {
         // The missing object is the folder itself.
-        (ErrorKind::NotFound, DiskOp::Create { .. } | DiskOp::List | DiskOp::SyncDir) => DiskError::Io,
+        (ErrorKind::NotFound, DiskOp::Create { .. } | DiskOp::List | DiskOp::SyncDir) => {
+            DiskError::Io
+        }
         (ErrorKind::NotFound, _) => DiskError::NotFound,
         (ErrorKind::AlreadyExists, DiskOp::Create { .. }) => DiskError::Exists,
-        (ErrorKind::StorageFull | ErrorKind::QuotaExceeded | ErrorKind::FileTooLarge, _) => DiskError::NoSpace,
+        (ErrorKind::StorageFull | ErrorKind::QuotaExceeded | ErrorKind::FileTooLarge, _) => {
+            DiskError::NoSpace
+        }
         _ => DiskError::Io,
     }
 }

@@ -1,6 +1,7 @@
 //! A disk that records each operation and its result.
 //!
-//! Not here: limits. The record grows with every operation, so it is for tests and for hunting a failure.
+//! Not here: limits. The record grows with every operation, so it is for tests and for hunting a
+//! failure.
 
 use super::Disk;
 use crate::process::{DiskError, DiskOp, DiskReply};

@@ -1,6 +1,8 @@
-//! Tests with system calls that move fewer bytes than asked, and with errors that no folder gives on demand.
+//! Tests with system calls that move fewer bytes than asked, and with errors that no folder gives
+//! on demand.
 //!
-//! Not here: operations on a real folder (`tests/files/folder.rs`, and in `squall-sim` `disk_conformance`).
+//! Not here: operations on a real folder (`tests/files/folder.rs`, and in `squall-sim`
+//! `disk_conformance`).
 
 use std::cell::Cell;
 use std::io;
@@ -103,7 +105,9 @@ fn space_is_reserved_whoever_interrupts_and_wherever_that_is_possible() {
 
 #[test]
 fn what_the_system_says_is_told_as_what_the_process_knows() {
-    use io::ErrorKind::{AlreadyExists, FileTooLarge, NotFound, PermissionDenied, QuotaExceeded, StorageFull};
+    use io::ErrorKind::{
+        AlreadyExists, FileTooLarge, NotFound, PermissionDenied, QuotaExceeded, StorageFull,
+    };
     let file = || "a".into();
     let write = DiskOp::Write { file: file(), offset: 0, bytes: "b".into() };
     let create = DiskOp::Create { file: file() };

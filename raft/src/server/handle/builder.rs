@@ -41,7 +41,8 @@ pub enum BuildError {
     /// The settings, the folder and the cluster at the join address do not belong together.
     #[error("{0}")]
     Contradiction(String),
-    /// The node has found no cluster, or has not become a member. The next start continues from there.
+    /// The node has found no cluster, or has not become a member. The next start continues from
+    /// there.
     #[error("{0}")]
     Join(String),
     /// The node has halted while it started, for example at a damaged log.
@@ -49,8 +50,8 @@ pub enum BuildError {
     Halted(Box<Halted>),
     /// The member of this folder was removed from its cluster.
     #[error(
-        "found the folder of a member that was removed from its cluster; if `squallctl status` shows a leader among the \
-         others, move the folder aside, and the node joins as a new member"
+        "found the folder of a member that was removed from its cluster; if `squallctl status` \
+         shows a leader among the others, move the folder aside, and the node joins as a new member"
     )]
     Removed,
 }
@@ -72,12 +73,14 @@ type MakeLauncher<S> = fn(S, OwnTap<S>) -> Launcher<Standard>;
 
 type Tune<T> = Vec<Box<dyn Fn(&mut T) + Send + Sync>>;
 
-/// The settings of a member. The same ones serve for its first start, each restart, and a start after its disk was lost.
+/// The settings of a member. The same ones serve for its first start, each restart, and a start
+/// after its disk was lost.
 #[must_use = "a builder does nothing until it is started"]
 pub struct Builder<M: Replicated> {
     pub(super) machine: M::Inner,
     pub(super) tap: OwnTap<M::Inner>,
-    /// Only [`Self::tap`] sets it, because a crate generates the whole driver behind each such pointer that it makes.
+    /// Only [`Self::tap`] sets it, because a crate generates the whole driver behind each such
+    /// pointer that it makes.
     pub(super) launcher: Option<MakeLauncher<M::Inner>>,
     pub(super) wrappers: Vec<Box<dyn FnOnce(AnyMachine) -> AnyMachine + Send>>,
     pub(super) parts: Parts,
@@ -122,21 +125,25 @@ pub(super) struct Settings {
 }
 
 impl<M: Machine> Raft<M> {
-    /// The settings of a member that keeps its data in this folder. The folder is made if it is missing.
+    /// The settings of a member that keeps its data in this folder. The folder is made if it is
+    /// missing.
     pub fn builder(folder: impl Into<PathBuf>) -> Builder<M> {
         Builder::new(folder.into(), name_of::<M>().to_owned(), Typed::default())
     }
 
-    /// Starts a cluster of so many voters in this process, with disks and a network in memory. It is meant for tests. The network
-    /// cuts links by [`Self::address`].
+    /// Starts a cluster of so many voters in this process, with disks and a network in memory. It
+    /// is meant for tests. The network cuts links by [`Self::address`].
     ///
     /// # Errors
     /// If a member does not start.
     pub async fn cluster_in_memory(members: usize) -> Result<(MemNetwork, Vec<Self>), BuildError> {
         let (network, mut started) = (MemNetwork::new(), Vec::<Self>::new());
         for number in 1..=members {
-            let builder =
-                Self::builder("").at_new_address(true).in_memory(&network, &format!("node{number}:7000"), MemDisk::new());
+            let builder = Self::builder("").at_new_address(true).in_memory(
+                &network,
+                &format!("node{number}:7000"),
+                MemDisk::new(),
+            );
             started.push(builder.join(started.first().map(Self::address)).start().await?);
         }
         Ok((network, started))
@@ -144,8 +151,9 @@ impl<M: Machine> Raft<M> {
 }
 
 impl<M: Replicated> Raft<M> {
-    /// Like [`Raft::builder`], for a state machine of bytes that has applied nothing. `M` is [`Raw`], or a type of one's own
-    /// that gives it [types](Replicated). A folder and a cluster keep its `name`, and refuse another one.
+    /// Like [`Raft::builder`], for a state machine of bytes that has applied nothing. `M` is
+    /// [`Raw`], or a type of one's own that gives it [types](Replicated). A folder and a cluster
+    /// keep its `name`, and refuse another one.
     pub fn builder_with(folder: impl Into<PathBuf>, name: &str, machine: M::Inner) -> Builder<M> {
         Builder::new(folder.into(), name.to_owned(), machine)
     }
@@ -194,15 +202,16 @@ impl<M: Replicated> Builder<M> {
         Self { machine, tap: None, launcher: None, wrappers: Vec::new(), parts, settings }
     }
 
-    /// The host and port at which members and clients connect. Default: a free port on loopback. Any other host needs TLS, or
-    /// [`Self::trust_the_network`].
+    /// The host and port at which members and clients connect. Default: a free port on loopback.
+    /// Any other host needs TLS, or [`Self::trust_the_network`].
     pub fn listen(mut self, address: impl Into<String>) -> Self {
         self.settings.listen = address.into();
         self
     }
 
-    /// The address at which the others reach this member, if it is not the one of [`Self::listen`]. A member that listens on all
-    /// interfaces needs it, unless it finds itself in the list of [`Self::join`].
+    /// The address at which the others reach this member, if it is not the one of [`Self::listen`].
+    /// A member that listens on all interfaces needs it, unless it finds itself in the list of
+    /// [`Self::join`].
     pub fn advertise(mut self, address: impl Into<String>) -> Self {
         self.settings.advertise = Some(address.into());
         self
@@ -210,41 +219,47 @@ impl<M: Replicated> Builder<M> {
 
     /// The address of any member, or one list that is the same on all machines.
     ///
-    /// A node with an empty folder joins the cluster that it finds there. If the list names the node itself, and all others in it
-    /// answer that they have no cluster and the same list, one of them bootstraps it. A name with several addresses, or a load
-    /// balancer, needs [`Self::expect_nodes`] for that. A node without any address bootstraps a cluster of its own, unless a member of
-    /// its former cluster dials it within six [election timeouts](Self::election_timeout).
+    /// A node with an empty folder joins the cluster that it finds there. If the list names the
+    /// node itself, and all others in it answer that they have no cluster and the same list, one of
+    /// them bootstraps it. A name with several addresses, or a load balancer, needs
+    /// [`Self::expect_nodes`] for that. A node without any address bootstraps a cluster of its own,
+    /// unless a member of its former cluster dials it within six [election
+    /// timeouts](Self::election_timeout).
     pub fn join(mut self, addresses: impl Addresses) -> Self {
         self.settings.list.extend(addresses.into_list());
         self
     }
 
-    /// The number of nodes of a new cluster. No node bootstraps it before so many have answered. With it, one name for all nodes is
-    /// enough for [`Self::join`], such as a headless Service of Kubernetes. It must be more than half of the nodes that start.
+    /// The number of nodes of a new cluster. No node bootstraps it before so many have answered.
+    /// With it, one name for all nodes is enough for [`Self::join`], such as a headless Service of
+    /// Kubernetes. It must be more than half of the nodes that start.
     pub fn expect_nodes(mut self, nodes: usize) -> Self {
         self.settings.expected = Some(nodes);
         self
     }
 
-    /// The number of voters that the cluster should have, with its witnesses. Give all members the same one.
+    /// The number of voters that the cluster should have, with its witnesses. Give all members the
+    /// same one.
     ///
-    /// With more voters, the leader removes one that has been silent for 10.6 s, which grows with the election timeout.
-    /// So a new machine may start before an old one stops. With fewer voters, a joining node replaces only a member that had its
-    /// address. By default the voters never become fewer by themselves, and each joining node may replace a silent one.
+    /// With more voters, the leader removes one that has been silent for 10.6 s, which grows with
+    /// the election timeout. So a new machine may start before an old one stops. With fewer voters,
+    /// a joining node replaces only a member that had its address. By default the voters never
+    /// become fewer by themselves, and each joining node may replace a silent one.
     pub fn voters(mut self, voters: usize) -> Self {
         self.settings.voters = Some(voters);
         self
     }
 
-    /// With `false`, a node with an empty folder only joins, and never bootstraps a cluster. Set it once the cluster exists: nodes
-    /// whose volumes are all missing then fail, and do not serve an empty state. Default `true`.
+    /// With `false`, a node with an empty folder only joins, and never bootstraps a cluster. Set it
+    /// once the cluster exists: nodes whose volumes are all missing then fail, and do not serve an
+    /// empty state. Default `true`.
     pub fn may_found(mut self, may_found: bool) -> Self {
         self.settings.may_found = may_found;
         self
     }
 
-    /// The longest time that a join may make no progress. Default 30 s, or 30 longest election timeouts if that is more.
-    /// [`Self::wait_until_added`] has no limit by default.
+    /// The longest time that a join may make no progress. Default 30 s, or 30 longest election
+    /// timeouts if that is more. [`Self::wait_until_added`] has no limit by default.
     pub fn join_within(mut self, limit: Duration) -> Self {
         self.settings.join_within = Some(limit);
         self
@@ -256,26 +271,29 @@ impl<M: Replicated> Builder<M> {
         self
     }
 
-    /// Lets a node with an empty folder change no members by itself. Its start waits until an operator [adds](Raft::add) it.
+    /// Lets a node with an empty folder change no members by itself. Its start waits until an
+    /// operator [adds](Raft::add) it.
     pub fn wait_until_added(mut self) -> Self {
         self.settings.role = Role::Added;
         self
     }
 
-    /// The id of the cluster. A folder or a join address of another cluster is then refused, and calls of its members are ignored. By
-    /// default the bootstrapper draws an id.
+    /// The id of the cluster. A folder or a join address of another cluster is then refused, and
+    /// calls of its members are ignored. By default the bootstrapper draws an id.
     pub fn cluster(mut self, cluster: ClusterId) -> Self {
         self.settings.cluster = Some(cluster);
         self
     }
 
-    /// A name for people, which the member's status shows. With TLS, the default is the name in its certificate.
+    /// A name for people, which the member's status shows. With TLS, the default is the name in its
+    /// certificate.
     pub fn name(mut self, name: impl Into<String>) -> Self {
         self.settings.name = Some(name.into());
         self
     }
 
-    /// Listens beyond loopback without TLS. Anybody who reaches the port can then read, write and change the members.
+    /// Listens beyond loopback without TLS. Anybody who reaches the port can then read, write and
+    /// change the members.
     pub fn trust_the_network(mut self) -> Self {
         self.settings.is_loopback_only = false;
         self
@@ -288,45 +306,52 @@ impl<M: Replicated> Builder<M> {
         self
     }
 
-    /// The shortest time without a leader before a member campaigns. The longest one is twice that, and heartbeats come three times
-    /// as often. It must be well above a round trip between members plus a sync of a disk. Default 150 ms. Above 500 ms, all
-    /// default time limits grow in proportion, also those of clients.
+    /// The shortest time without a leader before a member campaigns. The longest one is twice that,
+    /// and heartbeats come three times as often. It must be well above a round trip between members
+    /// plus a sync of a disk. Default 150 ms. Above 500 ms, all default time limits grow in
+    /// proportion, also those of clients.
     pub fn election_timeout(self, shortest: Duration) -> Self {
         let shortest_ns = nanos(shortest);
         self.tune(move |Config { timing, .. }| {
-            (timing.election_timeout_min_ns, timing.election_timeout_max_ns) = (shortest_ns, shortest_ns.saturating_mul(2));
+            (timing.election_timeout_min_ns, timing.election_timeout_max_ns) =
+                (shortest_ns, shortest_ns.saturating_mul(2));
             (timing.heartbeat_interval_ns, timing.disk_stall_ns) =
                 (shortest_ns / 3, timing.disk_stall_ns.max(shortest_ns.saturating_mul(10)));
         })
     }
 
-    /// The number of entries between two snapshots. Default 50,000, or 64 MiB of commands if that comes first. By default, a
-    /// large state also waits until those entries have half the bytes of its last snapshot.
+    /// The number of entries between two snapshots. Default 50,000, or 64 MiB of commands if that
+    /// comes first. By default, a large state also waits until those entries have half the bytes of
+    /// its last snapshot.
     pub fn snapshot_every(mut self, entries: u64) -> Self {
         self.settings.has_own_schedule = true;
         self.tune(move |config| config.snapshots.entries = entries)
     }
 
-    /// Sets the bytes per second at which the member reads its log and its snapshot, again and again, to find damage. The default
-    /// is 1 MiB. With 0, it only checks that the files exist, which suits a snapshot store that charges for each byte.
+    /// Sets the bytes per second at which the member reads its log and its snapshot, again and
+    /// again, to find damage. The default is 1 MiB. With 0, it only checks that the files exist,
+    /// which suits a snapshot store that charges for each byte.
     pub fn scrub_rate(mut self, bytes_per_second: u64) -> Self {
         self.settings.scrub_rate = bytes_per_second;
         self
     }
 
-    /// Takes a snapshot after a random time between this one and twice this one, too, if anything is new.
+    /// Takes a snapshot after a random time between this one and twice this one, too, if anything
+    /// is new.
     pub fn snapshot_interval(mut self, interval: Duration) -> Self {
         self.settings.snapshot_interval = Some(interval);
         self
     }
 
-    /// Lets a member continue after its removal. It then passes calls on to the cluster. By default it shuts down.
+    /// Lets a member continue after its removal. It then passes calls on to the cluster. By default
+    /// it shuts down.
     pub fn keep_running_when_removed(mut self) -> Self {
         self.settings.stops_when_removed = false;
         self
     }
 
-    /// Changes any setting of the engine. The start sets `cluster`, `me`, `membership` and `initialize` afterwards.
+    /// Changes any setting of the engine. The start sets `cluster`, `me`, `membership` and
+    /// `initialize` afterwards.
     pub fn tune(mut self, change: impl Fn(&mut Config) + Send + Sync + 'static) -> Self {
         self.settings.config.push(Box::new(change));
         self
@@ -344,7 +369,8 @@ impl<M: Replicated> Builder<M> {
         self
     }
 
-    /// Keeps the log and the vote in a store of one's own. The folder still holds who the member is.
+    /// Keeps the log and the vote in a store of one's own. The folder still holds who the member
+    /// is.
     pub fn log_store(mut self, store: impl LogStore) -> Self {
         self.parts.log = Some(Box::new(store));
         self
@@ -356,37 +382,42 @@ impl<M: Replicated> Builder<M> {
         self
     }
 
-    /// Runs the member at an address of a network in memory, with a disk in memory in the place of its folder. A clone of the disk
-    /// restarts it.
+    /// Runs the member at an address of a network in memory, with a disk in memory in the place of
+    /// its folder. A clone of the disk restarts it.
     pub fn in_memory(mut self, network: &MemNetwork, address: &str, disk: MemDisk) -> Self {
         self.parts.place = Place::Memory(disk);
         self.network(network.at(address)).listen(address).trust_the_network()
     }
 
-    /// Takes over the folder of a [`Server`](crate::Server), given its settings and peers. It uses `cluster`, `me` and `membership`,
-    /// and only at the first start. Members with and without a handle form one cluster, so they can be moved one by one.
+    /// Takes over the folder of a [`Server`](crate::Server), given its settings and peers. It uses
+    /// `cluster`, `me` and `membership`, and only at the first start. Members with and without a
+    /// handle form one cluster, so they can be moved one by one.
     pub fn adopt(mut self, config: &Config, peers: &BTreeMap<NodeId, String>) -> Self {
         self.settings.adopts = Some((config.clone(), peers.clone()));
         self
     }
 
-    /// With `true`, no earlier cluster can know the address, so a bootstrapper does not wait for its calls.
+    /// With `true`, no earlier cluster can know the address, so a bootstrapper does not wait for
+    /// its calls.
     #[doc(hidden)]
     pub const fn at_new_address(mut self, is_new: bool) -> Self {
         self.settings.may_be_expected = !is_new;
         self
     }
 
-    /// Lets [`Self::start_erased_in`] put another state machine around this one. It must implement [`StateMachine::wrapped`].
+    /// Lets [`Self::start_erased_in`] put another state machine around this one. It must implement
+    /// [`StateMachine::wrapped`].
     #[doc(hidden)]
     pub fn wrap(mut self, wrapper: impl FnOnce(AnyMachine) -> AnyMachine + Send + 'static) -> Self {
         self.wrappers.push(Box::new(wrapper));
         self
     }
 
-    /// Shows each input and effect of the node to a tap, in the place of [`Tracing`](crate::Tracing).
+    /// Shows each input and effect of the node to a tap, in the place of
+    /// [`Tracing`](crate::Tracing).
     ///
-    /// A tap sees the node with its type of state machine, so the calling crate compiles a driver of its own.
+    /// A tap sees the node with its type of state machine, so the calling crate compiles a driver
+    /// of its own.
     pub fn tap(mut self, tap: impl Tap<M::Inner>) -> Self {
         self.tap = Some(Box::new(tap));
         self.launcher = Some(launcher);

@@ -1,7 +1,8 @@
-//! A handle's server behind trait objects, so that the handle's code does not depend on the type of the state machine.
+//! A handle's server behind trait objects, so that the handle's code does not depend on the type of
+//! the state machine.
 //!
-//! The server normally holds an [`AnyMachine`]. A user's [`Tap`] sees the node with its own type of state machine, so that type then
-//! gets a server of its own.
+//! The server normally holds an [`AnyMachine`]. A user's [`Tap`] sees the node with its own type of
+//! state machine, so that type then gets a server of its own.
 
 use std::any::Any;
 use std::collections::BTreeMap;
@@ -36,7 +37,8 @@ use crate::types::{BootNumber, NodeId};
 /// The result of a [`Read`].
 pub(super) type Value = Box<dyn Any + Send>;
 
-/// A look at the state machine, which [`downcast`] finds in the argument. It returns `None` if the state machine has failed.
+/// A look at the state machine, which [`downcast`] finds in the argument. It returns `None` if the
+/// state machine has failed.
 pub(super) type Read = Box<dyn FnOnce(&dyn Any) -> Option<Value> + Send>;
 
 /// The state machine of a server, whether or not it was erased.
@@ -63,12 +65,21 @@ pub(super) type OwnTap<S> = Option<Box<dyn Tap<S>>>;
 
 /// Each instance of this function is one copy of the driver.
 #[inline(never)]
-pub(super) fn launcher<S: StateMachine + Send + 'static, E: Env>(machine: S, mut tap: OwnTap<S>) -> Launcher<E> {
+pub(super) fn launcher<S: StateMachine + Send + 'static, E: Env>(
+    machine: S,
+    mut tap: OwnTap<S>,
+) -> Launcher<E> {
     Box::new(|Launch { env, raft, boot, peers, limits, listener, mut profile, hub }| {
         profile.has_slow_queries = !machine.is_quick();
         tap.iter_mut().for_each(|tap| tap.launched(raft.cluster, raft.me.node, profile.origin));
         let feeder = Box::new(Feeder::new(hub, raft.me.node, tap));
-        let config = ServerConfig { node: NodeConfig { raft, machine }, boot, listen: String::new(), peers, limits };
+        let config = ServerConfig {
+            node: NodeConfig { raft, machine },
+            boot,
+            listen: String::new(),
+            peers,
+            limits,
+        };
         Box::new(Server::boot(env, config, listener, profile, feeder))
     })
 }
@@ -123,12 +134,19 @@ pub(super) trait AnyNode: Send + Sync {
 }
 
 impl dyn AnyNode {
-    /// Like [`AnyNode::call`]. A fenced request may wait for long, so it does not keep the node alive.
-    pub(super) fn submit(self: Arc<Self>, request: Request, fence: Option<Fence>) -> Boxed<'static, Reply> {
+    /// Like [`AnyNode::call`]. A fenced request may wait for long, so it does not keep the node
+    /// alive.
+    pub(super) fn submit(
+        self: Arc<Self>,
+        request: Request,
+        fence: Option<Fence>,
+    ) -> Boxed<'static, Reply> {
         let Some(fence) = fence else { return self.call(request) };
         let (caller, answer) = oneshot::channel();
         self.request(request, ReplyTo::Fenced(fence, caller));
-        Box::pin(async { if let Ok(Answer::Reply(reply, _)) = answer.await { reply } else { Reply::Unknown } })
+        Box::pin(async {
+            if let Ok(Answer::Reply(reply, _)) = answer.await { reply } else { Reply::Unknown }
+        })
     }
 }
 

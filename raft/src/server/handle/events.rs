@@ -1,7 +1,7 @@
 //! Tells a program what happens to its member: observers, changes of the leader, and the end.
 //!
-//! Events arise under the node's lock, and the node never waits for a reader. So each observer has a bounded queue, and chooses
-//! what happens when it is full.
+//! Events arise under the node's lock, and the node never waits for a reader. So each observer has
+//! a bounded queue, and chooses what happens when it is full.
 
 use std::collections::VecDeque;
 use std::future::poll_fn;
@@ -28,7 +28,8 @@ use crate::types::{LocalTime, LogIndex, NodeId, Term};
 /// The changes of the leader that wait for a reader. Older ones are dropped.
 const LEADERSHIPS_MAX: usize = 64;
 
-/// The leader, as one member sees it. The term shows that a member has lost its leadership and won it again.
+/// The leader, as one member sees it. The term shows that a member has lost its leadership and won
+/// it again.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Leadership {
@@ -36,8 +37,9 @@ pub struct Leadership {
     pub term: Term,
     /// The leader of that term, if it knows one.
     pub leader: Option<NodeId>,
-    /// True if it is that leader. Another one may have been elected a moment ago, so do not use this as a lock.
-    /// [`Raft::as_leader_of`](super::Raft::as_leader_of) fences the commands of a leader.
+    /// True if it is that leader. Another one may have been elected a moment ago, so do not use
+    /// this as a lock. [`Raft::as_leader_of`](super::Raft::as_leader_of) fences the commands of a
+    /// leader.
     pub is_leader: bool,
 }
 
@@ -57,13 +59,15 @@ pub enum Event {
     Overflowed,
 }
 
-/// The rule for a full queue of an observer. A member never waits for an observer, because it would lose its leadership.
+/// The rule for a full queue of an observer. A member never waits for an observer, because it would
+/// lose its leadership.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Overflow {
     /// The oldest event is dropped.
     Drop,
-    /// The observer gets all events so far, then [`Event::Overflowed`], and ends. So it never misses an event without knowing.
+    /// The observer gets all events so far, then [`Event::Overflowed`], and ends. So it never
+    /// misses an event without knowing.
     End,
 }
 
@@ -159,7 +163,8 @@ impl Stream for Leaderships {
     type Item = Leadership;
 
     fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Leadership>> {
-        let leadership = |event| if let Event::Leadership(leadership) = event { Some(leadership) } else { None };
+        let leadership =
+            |event| if let Event::Leadership(leadership) = event { Some(leadership) } else { None };
         Pin::new(&mut self.0).poll_next(context).map(|event| event.and_then(leadership))
     }
 }
@@ -196,18 +201,26 @@ struct HubState {
 
 impl HubState {
     fn publish(&mut self, event: &Event) {
-        self.observers.retain(|queue| queue.upgrade().inspect(|queue| lock(queue).offer(event)).is_some());
+        self.observers
+            .retain(|queue| queue.upgrade().inspect(|queue| lock(queue).offer(event)).is_some());
     }
 }
 
 impl Hub {
-    pub fn observe(&self, filter: Box<dyn Fn(&Event) -> bool + Send>, capacity: usize, overflow: Overflow) -> Observer {
+    pub fn observe(
+        &self,
+        filter: Box<dyn Fn(&Event) -> bool + Send>,
+        capacity: usize,
+        overflow: Overflow,
+    ) -> Observer {
         self.observe_from(filter, capacity, overflow, |_| None)
     }
 
     pub fn leaderships(&self) -> Leaderships {
         let filter = Box::new(|event: &Event| matches!(event, Event::Leadership(_)));
-        Leaderships(self.observe_from(filter, LEADERSHIPS_MAX, Overflow::Drop, |view| Some(Event::Leadership(view.leadership))))
+        Leaderships(self.observe_from(filter, LEADERSHIPS_MAX, Overflow::Drop, |view| {
+            Some(Event::Leadership(view.leadership))
+        }))
     }
 
     fn observe_from(
@@ -218,10 +231,19 @@ impl Hub {
         first: fn(View) -> Option<Event>,
     ) -> Observer {
         let state = &mut *lock(&self.state);
-        let (events, capacity, is_closed) = (VecDeque::from_iter(first(state.view)), capacity.max(1), state.is_over);
+        let (events, capacity, is_closed) =
+            (VecDeque::from_iter(first(state.view)), capacity.max(1), state.is_over);
         let observed = events.len() as u64;
-        let queue =
-            Arc::new(Mutex::new(Queue { filter, capacity, overflow, events, observed, dropped: 0, is_closed, reader: None }));
+        let queue = Arc::new(Mutex::new(Queue {
+            filter,
+            capacity,
+            overflow,
+            events,
+            observed,
+            dropped: 0,
+            is_closed,
+            reader: None,
+        }));
         state.observers.push(Arc::downgrade(&queue));
         self.has_observers.store(true, Ordering::Release);
         Observer(queue)
@@ -259,7 +281,8 @@ impl Hub {
             return;
         }
         if state.view.leadership.leader.is_some() {
-            state.view.leadership = Leadership { term: state.view.leadership.term, ..Leadership::default() };
+            state.view.leadership =
+                Leadership { term: state.view.leadership.term, ..Leadership::default() };
             state.publish(&Event::Leadership(state.view.leadership));
         }
         state.ended = Some(why);
@@ -271,7 +294,11 @@ impl Hub {
         self.close(why.clone());
         let state = &mut *lock(&self.state);
         state.publish(&Event::Ended(state.ended.clone().unwrap_or(why)));
-        state.observers.drain(..).filter_map(|queue| queue.upgrade()).for_each(|queue| lock(&queue).close());
+        state
+            .observers
+            .drain(..)
+            .filter_map(|queue| queue.upgrade())
+            .for_each(|queue| lock(&queue).close());
         state.is_over = true;
         self.changed.notify_waiters();
     }
@@ -305,7 +332,8 @@ impl Drop for Ending<'_> {
     }
 }
 
-/// The tap of a handle's server. It feeds the hub, and passes everything on to the program's own tap.
+/// The tap of a handle's server. It feeds the hub, and passes everything on to the program's own
+/// tap.
 pub(super) struct Feeder<S> {
     hub: Arc<Hub>,
     me: NodeId,
@@ -351,11 +379,14 @@ impl<S: StateMachine + 'static> Tap<S> for Feeder<S> {
             self.hub.publish(|| Event::Members(Member::all_of(members)));
         }
         let leader = core.leader();
-        let leadership = Leadership { term: core.hard_state().term, leader, is_leader: leader == Some(self.me) };
+        let leadership =
+            Leadership { term: core.hard_state().term, leader, is_leader: leader == Some(self.me) };
         let view = View { is_running: true, leadership, applied: node.applied() };
         if std::mem::replace(&mut self.view, view) != view {
             let state = &mut *lock(&self.hub.state);
-            if state.ended.is_none() && std::mem::replace(&mut state.view, view).leadership != leadership {
+            if state.ended.is_none()
+                && std::mem::replace(&mut state.view, view).leadership != leadership
+            {
                 state.publish(&Event::Leadership(leadership));
             }
             self.hub.changed.notify_waiters();

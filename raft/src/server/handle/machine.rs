@@ -17,81 +17,95 @@ use crate::server::env::Env;
 
 /// The state that a cluster replicates, and its commands.
 ///
-/// All members apply the same commands in the same order, and must reach the same state. So [`Self::apply`] uses no clock, no
-/// randomness, and not the order of a hash map. Members compare their states now and then, and their status shows a difference.
+/// All members apply the same commands in the same order, and must reach the same state. So
+/// [`Self::apply`] uses no clock, no randomness, and not the order of a hash map. Members compare
+/// their states now and then, and their status shows a difference.
 ///
-/// A folder and a cluster keep the name of the type as serde knows it, and refuse another one. To rename the type, keep that name
-/// with `#[serde(rename = "OldName")]`, or with `#[serde(expecting = "struct OldName")]` if it has a flattened field.
+/// A folder and a cluster keep the name of the type as serde knows it, and refuse another one. To
+/// rename the type, keep that name with `#[serde(rename = "OldName")]`, or with
+/// `#[serde(expecting = "struct OldName")]` if it has a flattened field.
 pub trait Machine: Default + Serialize + DeserializeOwned + Send + 'static {
     /// A change of the state.
     type Command: Serialize + DeserializeOwned;
     /// The result of a command.
     type Answer: Serialize + DeserializeOwned;
 
-    /// Raise it when a release adds a command, changes the effect of one, or changes the state. Commands of the new version are
-    /// refused, and its snapshots wait, until all members run it. Versions begin at 1.
+    /// Raise it when a release adds a command, changes the effect of one, or changes the state.
+    /// Commands of the new version are refused, and its snapshots wait, until all members run it.
+    /// Versions begin at 1.
     const VERSION: u32 = 1;
 
     /// Carries out a command. It may take seconds. A panic halts the member.
     ///
-    /// A restart applies old commands again, so each must keep the effect that it had in [`Applying::version`].
+    /// A restart applies old commands again, so each must keep the effect that it had in
+    /// [`Applying::version`].
     fn apply(&mut self, command: Self::Command, at: &Applying) -> Self::Answer;
 
     /// Answers a command that changes nothing, without the log. Clients in other processes
-    /// [read](crate::ClusterClient::read) through this method. The default is `None`: the command is no query.
+    /// [read](crate::ClusterClient::read) through this method. The default is `None`: the command
+    /// is no query.
     fn query(&self, query: Self::Command) -> Option<Self::Answer> {
         let _ = query;
         None
     }
 
-    /// The oldest version that carries this command out as this one does. The default is [`Self::VERSION`]. Return a lower one for
-    /// commands that have not changed, so that the cluster accepts them during an upgrade.
+    /// The oldest version that carries this command out as this one does. The default is
+    /// [`Self::VERSION`]. Return a lower one for commands that have not changed, so that the
+    /// cluster accepts them during an upgrade.
     fn version_of(command: &Self::Command) -> u32 {
         let _ = command;
         Self::VERSION
     }
 
-    /// The state in pieces of at most about 1 MiB, which share their data with it, for example through `Arc`. A snapshot encodes
-    /// them one by one while later commands are applied. The default is no pieces: commands wait while the whole state is encoded.
+    /// The state in pieces of at most about 1 MiB, which share their data with it, for example
+    /// through `Arc`. A snapshot encodes them one by one while later commands are applied. The
+    /// default is no pieces: commands wait while the whole state is encoded.
     fn pieces(&self) -> Vec<Self> {
         Vec::new()
     }
 
-    /// Adds one of the [pieces](Self::pieces). A snapshot is restored by adding all of them to the default state, in their order.
+    /// Adds one of the [pieces](Self::pieces). A snapshot is restored by adding all of them to the
+    /// default state, in their order.
     ///
     /// # Errors
-    /// The reason why the piece does not fit. The member then halts. The default refuses all pieces.
+    /// The reason why the piece does not fit. The member then halts. The default refuses all
+    /// pieces.
     fn merge(&mut self, piece: Self) -> Result<(), String> {
         drop(piece);
         Err("`Machine::merge` is not implemented".to_owned())
     }
 
-    /// The command by which the state learns that its cluster was restored or revived. Clients may know a later state then, so
-    /// counters should jump. The first member applies it before it serves any client. If that start is interrupted, the next one
-    /// does so again. The default is no command.
+    /// The command by which the state learns that its cluster was restored or revived. Clients may
+    /// know a later state then, so counters should jump. The first member applies it before it
+    /// serves any client. If that start is interrupted, the next one does so again. The default is
+    /// no command.
     fn after_restore(epoch: &Epoch) -> Option<Self::Command> {
         let _ = epoch;
         None
     }
 
-    /// Makes the guard of one member's volume, which refuses commands before they are proposed. [`Self::tend`] keeps it up to date
-    /// through [`Raft::space`]. The entries that trail a snapshot then take at most a 32nd of the volume. The default is no guard.
+    /// Makes the guard of one member's volume, which refuses commands before they are proposed.
+    /// [`Self::tend`] keeps it up to date through [`Raft::space`]. The entries that trail a
+    /// snapshot then take at most a 32nd of the volume. The default is no guard.
     fn new_space() -> Option<Arc<dyn Space>> {
         None
     }
 
-    /// Work that each member does beside the state machine, such as a command when a time has passed. It begins after the start and
-    /// is dropped when the member ends. Its handle does not keep the member running. [`Raft::env`] has its clock.
-    /// After a panic it begins again, with a growing pause, and the status names the panic.
+    /// Work that each member does beside the state machine, such as a command when a time has
+    /// passed. It begins after the start and is dropped when the member ends. Its handle does not
+    /// keep the member running. [`Raft::env`] has its clock. After a panic it begins again, with a
+    /// growing pause, and the status names the panic.
     fn tend<E: Env>(raft: Raft<Self, E>) -> impl Future<Output = ()> + Send {
         drop(raft);
         async {}
     }
 }
 
-/// The state machines that a [`Raft`] can serve: each [`Machine`], and each [`StateMachine`] of bytes as [`Raw`].
+/// The state machines that a [`Raft`] can serve: each [`Machine`], and each [`StateMachine`] of
+/// bytes as [`Raw`].
 ///
-/// Implement it to give types to a state machine of bytes, and start that by [`Raft::builder_with`].
+/// Implement it to give types to a state machine of bytes, and start that by
+/// [`Raft::builder_with`].
 pub trait Replicated: Sized + 'static {
     /// The argument of [`Raft::apply`].
     type Command;
@@ -139,12 +153,14 @@ pub trait Replicated: Sized + 'static {
         None
     }
 
-    /// Undoes [`Self::encode`], so that a simulator can show and check any command. The default cannot.
+    /// Undoes [`Self::encode`], so that a simulator can show and check any command. The default
+    /// cannot.
     fn command(_bytes: &[u8]) -> Option<Self::Command> {
         None
     }
 
-    /// The room on a disk of the state machine's own. By default, nothing is refused for lack of it.
+    /// The room on a disk of the state machine's own. By default, nothing is refused for lack of
+    /// it.
     fn space(_inner: &Self::Inner) -> Option<Arc<dyn Space>> {
         None
     }
@@ -156,7 +172,8 @@ pub trait Replicated: Sized + 'static {
     }
 }
 
-/// A [`StateMachine`] of bytes after a [`Raft`]. It suits a state that is too large to be encoded at once, or that is in a database.
+/// A [`StateMachine`] of bytes after a [`Raft`]. It suits a state that is too large to be encoded
+/// at once, or that is in a database.
 #[derive(Debug)]
 pub struct Raw<S>(std::marker::PhantomData<S>);
 

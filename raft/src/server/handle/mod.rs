@@ -1,7 +1,9 @@
-//! A typed handle on one member of a cluster. It joins by one address, and takes commands and reads at any member.
+//! A typed handle on one member of a cluster. It joins by one address, and takes commands and reads
+//! at any member.
 //!
-//! [`Raft`] is a [`Server`](super::Server) and a [`ClusterClient`] whose own member is a direct link. So sessions, repetitions and the
-//! search for the leader are those of every other client. It touches the outside through [`Env`] only, and a simulator can run it.
+//! [`Raft`] is a [`Server`](super::Server) and a [`ClusterClient`] whose own member is a direct
+//! link. So sessions, repetitions and the search for the leader are those of every other client. It
+//! touches the outside through [`Env`] only, and a simulator can run it.
 //!
 //! | job | modules |
 //! | --- | --- |
@@ -55,11 +57,11 @@ use crate::node::request::Refused;
 use crate::status::{Member, ProblemKind, Status};
 use crate::types::{LogIndex, NodeId, Term};
 
-/// A handle on one member of a cluster. Clones are cheap. The member stops at once when the last one is dropped;
-/// [`Self::shutdown`] stops it gracefully.
+/// A handle on one member of a cluster. Clones are cheap. The member stops at once when the last
+/// one is dropped; [`Self::shutdown`] stops it gracefully.
 ///
-/// Each call has a time limit ([`Self::within`]), and its future may be dropped at any time. A command that was given up may still
-/// take effect.
+/// Each call has a time limit ([`Self::within`]), and its future may be dropped at any time. A
+/// command that was given up may still take effect.
 pub struct Raft<M: Replicated, E: Env = Standard> {
     untyped: Untyped<E>,
     types: PhantomData<fn(M) -> M>,
@@ -71,8 +73,9 @@ pub struct Raft<M: Replicated, E: Env = Standard> {
 pub struct Done<A> {
     /// The state machine's answer.
     pub answer: A,
-    /// An entry up to which the log includes the command. If the command was repeated after a lost answer, it is the entry of the
-    /// repetition; [`Applying`](crate::Applying) tells the state machine the first one.
+    /// An entry up to which the log includes the command. If the command was repeated after a lost
+    /// answer, it is the entry of the repetition; [`Applying`](crate::Applying) tells the state
+    /// machine the first one.
     pub index: LogIndex,
 }
 
@@ -99,30 +102,35 @@ impl<M: Replicated, E: Env> fmt::Debug for Raft<M, E> {
 
 /// Commands, and the end.
 impl<M: Replicated, E: Env> Raft<M, E> {
-    /// The same member with another time limit for each call. Default 10 s, or ten longest election timeouts if that is more.
+    /// The same member with another time limit for each call. Default 10 s, or ten longest election
+    /// timeouts if that is more.
     #[must_use]
     pub fn within(&self, limit: Duration) -> Self {
         self.untyped.within(limit).typed()
     }
 
-    /// The same member, whose commands only it may append, and only while it leads this term. So a decision of a deposed leader never
-    /// takes effect after a command of its successor. [`Self::leadership`] tells the term.
+    /// The same member, whose commands only it may append, and only while it leads this term. So a
+    /// decision of a deposed leader never takes effect after a command of its successor.
+    /// [`Self::leadership`] tells the term.
     ///
-    /// Otherwise a command fails with [`Refused::NotLeader`], and has no effect. One that is in flight when the leadership ends fails
-    /// with [`Failure::Unknown`]: if it takes effect, its entry has this term. The same holds for commands through [`Self::client`].
-    /// Reads, barriers and the calls of operators are not fenced.
+    /// Otherwise a command fails with [`Refused::NotLeader`], and has no effect. One that is in
+    /// flight when the leadership ends fails with [`Failure::Unknown`]: if it takes effect, its
+    /// entry has this term. The same holds for commands through [`Self::client`]. Reads, barriers
+    /// and the calls of operators are not fenced.
     #[must_use]
     pub fn as_leader_of(&self, term: Term) -> Self {
         self.untyped.fenced(Some(term)).typed()
     }
 
-    /// Like [`Self::as_leader_of`], for any term that this member leads. A handle that has a term keeps it.
+    /// Like [`Self::as_leader_of`], for any term that this member leads. A handle that has a term
+    /// keeps it.
     #[must_use]
     pub fn without_forwarding(&self) -> Self {
         self.untyped.fenced(None).typed()
     }
 
-    /// The same member with other types, so that a simulator needs only one type of handle. The caller vouches for them.
+    /// The same member with other types, so that a simulator needs only one type of handle. The
+    /// caller vouches for them.
     #[doc(hidden)]
     #[must_use]
     pub fn retyped<N: Replicated>(self) -> Raft<N, E> {
@@ -132,22 +140,26 @@ impl<M: Replicated, E: Env> Raft<M, E> {
     /// Has a command carried out exactly once, whichever member leads.
     ///
     /// # Errors
-    /// After [`Failure::Unknown`], the command may have taken effect. After [`Failure::Answer`] it has. After any other, it never
-    /// will.
+    /// After [`Failure::Unknown`], the command may have taken effect. After [`Failure::Answer`] it
+    /// has. After any other, it never will.
     pub async fn apply(&self, command: M::Command) -> Result<Done<M::Answer>, Failure> {
         #[cfg(feature = "metrics")]
         let began = self.untyped.inner.env.now();
         let done = self.client()?.apply::<M>(command).await;
         #[cfg(feature = "metrics")]
-        self.untyped.inner.apply_seconds.record(Duration::from_nanos(self.untyped.inner.env.now().0.saturating_sub(began.0)));
+        self.untyped
+            .inner
+            .apply_seconds
+            .record(Duration::from_nanos(self.untyped.inner.env.now().0.saturating_sub(began.0)));
         done.map_err(|failure| match failure {
             Failure::NoMember(_) => self.untyped.inner.hub.view().err().unwrap_or(failure),
             other => other,
         })
     }
 
-    /// Stops the member. It answers the requests that it has accepted, and a leader transfers leadership first. The folder is free
-    /// afterwards. Later calls of any clone fail with [`Failure::Stopped`], but this one may be repeated.
+    /// Stops the member. It answers the requests that it has accepted, and a leader transfers
+    /// leadership first. The folder is free afterwards. Later calls of any clone fail with
+    /// [`Failure::Stopped`], but this one may be repeated.
     ///
     /// # Errors
     /// [`Failure::Halted`] if the member had halted before. It is stopped nevertheless.
@@ -155,8 +167,9 @@ impl<M: Replicated, E: Env> Raft<M, E> {
         self.untyped.shutdown().await
     }
 
-    /// Waits until the member has ended, and returns why: [`Failure::Stopped`], [`Failure::Removed`] or [`Failure::Halted`]. It has
-    /// no time limit. A service should exit then: a shutdown is complete, so a leader has handed over.
+    /// Waits until the member has ended, and returns why: [`Failure::Stopped`],
+    /// [`Failure::Removed`] or [`Failure::Halted`]. It has no time limit. A service should exit
+    /// then: a shutdown is complete, so a leader has handed over.
     pub async fn ended(&self) -> Failure {
         self.untyped.inner.hub.ended().await
     }
@@ -184,7 +197,8 @@ impl<M: Replicated, E: Env> Raft<M, E> {
         &self.untyped.inner.env
     }
 
-    /// The guard that [`Machine::new_space`] has made for this member, if [`Space::as_any`] gives this type.
+    /// The guard that [`Machine::new_space`] has made for this member, if [`Space::as_any`] gives
+    /// this type.
     #[must_use]
     pub fn space<T: 'static>(&self) -> Option<&T> {
         self.untyped.inner.hooks.space.as_ref()?.as_any()?.downcast_ref()
@@ -196,14 +210,16 @@ impl<M: Replicated, E: Env> Raft<M, E> {
         &self.untyped.inner.address
     }
 
-    /// How this member is: its role, term, leader and indexes, and the lag, last contact and breaker of each peer.
+    /// How this member is: its role, term, leader and indexes, and the lag, last contact and
+    /// breaker of each peer.
     #[must_use]
     pub fn status(&self) -> Status {
         self.untyped.inner.status()
     }
 
-    /// Shows a problem of the state machine in this member's status, its log and its metrics. `None` ends it. The handle itself
-    /// sets each kind but [`ProblemKind::Space`], [`ProblemKind::Damage`] and [`ProblemKind::Other`].
+    /// Shows a problem of the state machine in this member's status, its log and its metrics.
+    /// `None` ends it. The handle itself sets each kind but [`ProblemKind::Space`],
+    /// [`ProblemKind::Damage`] and [`ProblemKind::Other`].
     pub fn report(&self, kind: ProblemKind, text: Option<String>) {
         health::note(&self.untyped.inner, kind, text);
     }
@@ -220,10 +236,15 @@ impl<M: Replicated, E: Env> Raft<M, E> {
         self.untyped.inner.hub.leaderships()
     }
 
-    /// The events from now on that pass a filter, in a queue of this capacity. The filter runs under the node's lock, so it must be
-    /// quick and must not call the handle.
+    /// The events from now on that pass a filter, in a queue of this capacity. The filter runs
+    /// under the node's lock, so it must be quick and must not call the handle.
     #[must_use]
-    pub fn observe(&self, filter: impl Fn(&Event) -> bool + Send + 'static, capacity: usize, overflow: Overflow) -> Observer {
+    pub fn observe(
+        &self,
+        filter: impl Fn(&Event) -> bool + Send + 'static,
+        capacity: usize,
+        overflow: Overflow,
+    ) -> Observer {
         self.untyped.inner.hub.observe(Box::new(filter), capacity, overflow)
     }
 
@@ -235,7 +256,8 @@ impl<M: Replicated, E: Env> Raft<M, E> {
         self.untyped.wait_for_leader().await
     }
 
-    /// Waits until this member has applied the entry with an index, and returns the last one that it has applied.
+    /// Waits until this member has applied the entry with an index, and returns the last one that
+    /// it has applied.
     ///
     /// # Errors
     /// As [`Self::wait_for_leader`].
@@ -244,7 +266,8 @@ impl<M: Replicated, E: Env> Raft<M, E> {
     }
 }
 
-/// The calls of operators. Each works at any member, and fails as the call of the same name on [`ClusterClient`].
+/// The calls of operators. Each works at any member, and fails as the call of the same name on
+/// [`ClusterClient`].
 impl<M: Replicated, E: Env> Raft<M, E> {
     /// The members as the leader sees them: [`ClusterClient::members`].
     pub async fn members(&self) -> Result<Vec<Member>, Failure> {
@@ -291,13 +314,15 @@ impl<M: Replicated, E: Env> Raft<M, E> {
         self.client()?.campaign(self.id()).await
     }
 
-    /// Like [`Self::campaign`], but tells whether this member leads: [`ClusterClient::campaign_unless_leader`].
+    /// Like [`Self::campaign`], but tells whether this member leads:
+    /// [`ClusterClient::campaign_unless_leader`].
     pub async fn campaign_unless_leader(&self) -> Result<Campaign, Failure> {
         self.client()?.campaign_unless_leader(self.id()).await
     }
 
-    /// Lets this member take a snapshot: [`ClusterClient::snapshot`]. It has the commands that this member has applied. A follower
-    /// may apply a command after its answer, so call [`Self::wait_applied`] first if the snapshot must have that command.
+    /// Lets this member take a snapshot: [`ClusterClient::snapshot`]. It has the commands that this
+    /// member has applied. A follower may apply a command after its answer, so call
+    /// [`Self::wait_applied`] first if the snapshot must have that command.
     pub async fn snapshot(&self) -> Result<Snapshot, Failure> {
         self.client()?.snapshot(self.id()).await
     }
@@ -308,8 +333,12 @@ impl<E: Env> ClusterClient<E> {
     /// Has a command of a state machine carried out exactly once, like [`Raft::apply`].
     ///
     /// # Errors
-    /// As [`Raft::apply`]. A cluster of another state machine, or of an older version, refuses the command.
-    pub async fn apply<M: Replicated>(&self, command: M::Command) -> Result<Done<M::Answer>, Failure> {
+    /// As [`Raft::apply`]. A cluster of another state machine, or of an older version, refuses the
+    /// command.
+    pub async fn apply<M: Replicated>(
+        &self,
+        command: M::Command,
+    ) -> Result<Done<M::Answer>, Failure> {
         let command = M::encode(command)?;
         let answered = if let Some(former) = M::former_name() {
             self.call_by_either_name(Call::Command, command.clone(), &former).await
@@ -318,38 +347,55 @@ impl<E: Env> ClusterClient<E> {
             self.command_at(command.clone()).await
         };
         let (index, answer) = answered.map_err(|failure| match failure {
-            Failure::Refused(Refused::Unreadable) => M::why_unreadable(&command).map_or(failure, Failure::Invalid),
+            Failure::Refused(Refused::Unreadable) => {
+                M::why_unreadable(&command).map_or(failure, Failure::Invalid)
+            }
             other => other,
         })?;
         Ok(Done { answer: M::decode(answer).map_err(Failure::Answer)?, index })
     }
 
-    /// Asks [`Machine::query`] at a state that reflects every command that was answered before. [`Self::reading`] chooses the way.
+    /// Asks [`Machine::query`] at a state that reflects every command that was answered before.
+    /// [`Self::reading`] chooses the way.
     ///
     /// # Errors
-    /// [`Failure::Invalid`] if the state machine does not answer this command as a query, and those of [`Self::query`].
+    /// [`Failure::Invalid`] if the state machine does not answer this command as a query, and those
+    /// of [`Self::query`].
     pub async fn read<M: Replicated>(&self, query: M::Command) -> Result<M::Answer, Failure> {
         self.read_as::<M>(Call::Query, M::encode(query)?).await.map(|done| done.answer)
     }
 
-    /// Like [`Self::read`], at the state that any member has now, which may be old. The index says how old.
+    /// Like [`Self::read`], at the state that any member has now, which may be old. The index says
+    /// how old.
     ///
     /// # Errors
     /// As [`Self::read`].
-    pub async fn read_local<M: Replicated>(&self, query: M::Command) -> Result<Done<M::Answer>, Failure> {
+    pub async fn read_local<M: Replicated>(
+        &self,
+        query: M::Command,
+    ) -> Result<Done<M::Answer>, Failure> {
         self.read_as::<M>(Call::LocalQuery, M::encode(query)?).await
     }
 
-    /// Like [`Self::read_local`], at a state that includes the entry with an index. It waits for that entry without polling. So a
-    /// stream follows the state by asking for the entry after that of its last answer.
+    /// Like [`Self::read_local`], at a state that includes the entry with an index. It waits for
+    /// that entry without polling. So a stream follows the state by asking for the entry after that
+    /// of its last answer.
     ///
     /// # Errors
     /// As [`Self::read`] and [`Self::wait_applied`].
-    pub async fn read_at_least<M: Replicated>(&self, index: LogIndex, query: M::Command) -> Result<Done<M::Answer>, Failure> {
+    pub async fn read_at_least<M: Replicated>(
+        &self,
+        index: LogIndex,
+        query: M::Command,
+    ) -> Result<Done<M::Answer>, Failure> {
         self.read_as::<M>(Call::QueryAtLeast(index), M::encode(query)?).await
     }
 
-    async fn read_as<M: Replicated>(&self, call: Call, query: Bytes) -> Result<Done<M::Answer>, Failure> {
+    async fn read_as<M: Replicated>(
+        &self,
+        call: Call,
+        query: Bytes,
+    ) -> Result<Done<M::Answer>, Failure> {
         let (index, answer) = match M::former_name() {
             Some(former) => self.call_by_either_name(call, query, &former).await?,
             None => self.call_once(call, query).await?,

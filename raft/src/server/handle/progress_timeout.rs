@@ -1,16 +1,20 @@
 //! A time limit that begins anew at each progress, for joins and backups.
 //!
-//! No figure changes while a member encodes, checks or decodes its state. So that work has a longer limit of its own.
+//! No figure changes while a member encodes, checks or decodes its state. So that work has a longer
+//! limit of its own.
 
 use crate::status::Status;
 use crate::types::LocalTime;
 
-/// The longest time that such work may show no progress. A disk or a state machine that hangs looks the same.
+/// The longest time that such work may show no progress. A disk or a state machine that hangs looks
+/// the same.
 const WORK_NS: u64 = 600_000_000_000;
 
-/// Returns whether a member works on a snapshot or on its state. Older releases show that only by entries that wait.
+/// Returns whether a member works on a snapshot or on its state. Older releases show that only by
+/// entries that wait.
 pub(super) fn is_at_work(status: &Status) -> bool {
-    status.leader.is_some() && (status.snapshot_bytes_done.is_some() || status.applied_index < status.commit_index)
+    status.leader.is_some()
+        && (status.snapshot_bytes_done.is_some() || status.applied_index < status.commit_index)
 }
 
 /// The limit of one wait. `T` holds the figures that show its progress.
@@ -36,7 +40,11 @@ impl<T: PartialEq> ProgressTimeout<T> {
 
     /// Notes that work without figures is in flight.
     pub fn work(&mut self, now: LocalTime) {
-        self.worked_at = now.min(self.reached_at.plus_ns(if mutant!(TimeoutDespiteProgress) { 0 } else { WORK_NS }));
+        self.worked_at = now.min(self.reached_at.plus_ns(if mutant!(TimeoutDespiteProgress) {
+            0
+        } else {
+            WORK_NS
+        }));
     }
 
     /// The time that is left; 0 when the wait is over.

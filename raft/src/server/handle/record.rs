@@ -1,4 +1,5 @@
-//! The files in which a handle keeps who its member is. They are beside the log, so they are lost together with it.
+//! The files in which a handle keeps who its member is. They are beside the log, so they are lost
+//! together with it.
 //!
 //! | file | content |
 //! | --- | --- |
@@ -7,7 +8,8 @@
 //! | `member-joined` | empty until the member has joined. From then on, a start changes no roles. From byte 4 on: the cluster's version (`survey`) |
 //! | `member-copied` | empty. It exists from a handshake with a [copy](super::bootstrap::split_detection) of the folder until no copy is left |
 //!
-//! The log ignores files with such names. Not here: the addresses that an operator edits (`server/files/peers.rs`).
+//! The log ignores files with such names. Not here: the addresses that an operator edits
+//! (`server/files/peers.rs`).
 
 use std::collections::BTreeMap;
 
@@ -42,11 +44,13 @@ pub(super) struct Record {
     /// The members by which it acts until its log names others, and their addresses.
     pub first: Configuration,
     pub peers: BTreeMap<NodeId, String>,
-    /// The [origin](crate::server::connecting::cluster_pin) of the cluster. A restored folder gets it at its first start.
+    /// The [origin](crate::server::connecting::cluster_pin) of the cluster. A restored folder gets
+    /// it at its first start.
     pub origin: Option<u64>,
     /// The voters that a start waits for until the member has joined.
     pub voters: usize,
-    /// True if the folder was restored or revived. It is set at the first start, together with the origin.
+    /// True if the folder was restored or revived. It is set at the first start, together with the
+    /// origin.
     pub is_restored: bool,
 }
 
@@ -91,7 +95,9 @@ impl Record {
             .number(self.me.incarnation.0.into())
             .members(&self.first)
             .text(&self.machine);
-        to.list(&Vec::from_iter(&self.peers), |to, (node, address)| to.number(node.0).text(address));
+        to.list(&Vec::from_iter(&self.peers), |to, (node, address)| {
+            to.number(node.0).text(address)
+        });
         to.optional(self.origin, |to, origin| _ = to.number(origin));
         to.number(self.voters as u64).number(self.is_restored.into());
         let fields = to.into_bytes();
@@ -113,14 +119,18 @@ impl Record {
 
     pub fn decode(file: &Bytes) -> Option<Self> {
         let (checksum, fields) = file.strip_prefix(MAGIC)?.split_first_chunk()?;
-        let from =
-            &mut Reader::of(file.slice_ref(Some(fields).filter(|fields| crc32c(fields) == u32::from_le_bytes(*checksum))?));
+        let from = &mut Reader::of(file.slice_ref(
+            Some(fields).filter(|fields| crc32c(fields) == u32::from_le_bytes(*checksum))?,
+        ));
         Some(Self {
             cluster: ClusterId(from.number()?),
             me: Peer { node: NodeId(from.number()?), incarnation: from.incarnation()? },
             first: from.members()?,
             machine: from.text()?,
-            peers: from.list(|from| Some((NodeId(from.number()?), from.text()?)))?.into_iter().collect(),
+            peers: from
+                .list(|from| Some((NodeId(from.number()?), from.text()?)))?
+                .into_iter()
+                .collect(),
             // A record of 37f09a7 ends here.
             origin: from.optional(Reader::number).flatten(),
             voters: from.number().unwrap_or(0).try_into().ok()?,
@@ -148,7 +158,11 @@ impl Record {
 
 /// Reads the folder, and removes what an interrupted [`Record::write`] has left.
 pub(super) async fn open<E: Env>(env: &E) -> Result<Content, BuildError> {
-    let files = if let DiskReply::Files(files) = execute(env, DiskOp::List).await? { files } else { Vec::new() };
+    let files = if let DiskReply::Files(files) = execute(env, DiskOp::List).await? {
+        files
+    } else {
+        Vec::new()
+    };
     let len_of = |name: &str| files.iter().find(|(file, _)| &*file.0 == name).map(|(_, len)| *len);
     let mut content = Content {
         record: None,
@@ -159,31 +173,42 @@ pub(super) async fn open<E: Env>(env: &E) -> Result<Content, BuildError> {
     };
     if len_of(MEMBER).is_none() {
         content.was_used = content.has_joined
-            || files.iter().any(|(file, _)| &*file.0 == MARKER || matches!(Owner::of(file), Owner::Segment(_) | Owner::Identity));
-        let is_data =
-            |file: &FileName| matches!(Owner::of(file), Owner::Snapshot(_) | Owner::UnfinishedSnapshot(_) | Owner::Unfinished(_));
+            || files.iter().any(|(file, _)| {
+                &*file.0 == MARKER || matches!(Owner::of(file), Owner::Segment(_) | Owner::Identity)
+            });
+        let is_data = |file: &FileName| {
+            matches!(
+                Owner::of(file),
+                Owner::Snapshot(_) | Owner::UnfinishedSnapshot(_) | Owner::Unfinished(_)
+            )
+        };
         if let Some((file, _)) = files.iter().find(|(file, _)| !content.was_used && is_data(file)) {
             return Err(BuildError::Contradiction(format!(
-                "{}: found no log, but {file} in the folder or in the snapshot store, expected both or neither; mount the log's volume, \
-                 or repeat an interrupted restore in a new folder; if the log is lost and `squallctl status` shows a leader, start \
-                 the node with a new folder and a new snapshot store",
+                "{}: found no log, but {file} in the folder or in the snapshot store, expected \
+                 both or neither; mount the log's volume, or repeat an interrupted restore in a \
+                 new folder; if the log is lost and `squallctl status` shows a leader, start the \
+                 node with a new folder and a new snapshot store",
                 path_of(env, "")
             )));
         }
-        for file in [NEXT, JOINED].into_iter().filter(|file| len_of(file).is_some() && !content.has_joined) {
+        for file in
+            [NEXT, JOINED].into_iter().filter(|file| len_of(file).is_some() && !content.has_joined)
+        {
             execute(env, DiskOp::Remove { file: file.into() }).await?;
         }
         return Ok(content);
     }
     // A server writes its identity files when its log exists, and before it says anything.
-    content.was_used = content.has_joined || files.iter().any(|(file, _)| Owner::of(file) == Owner::Identity);
+    content.was_used =
+        content.has_joined || files.iter().any(|(file, _)| Owner::of(file) == Owner::Identity);
     if let DiskReply::Bytes(bytes) = execute(env, Record::read()).await? {
         content.record = Record::decode(&bytes);
     }
     if content.record.is_none() {
         return Err(BuildError::Folder(format!(
-            "{}: found it damaged, expected the record of a member; keep the folder, because its log may be whole; if \
-             `squallctl status` shows a leader among the others, the node joins with a new folder",
+            "{}: found it damaged, expected the record of a member; keep the folder, because its \
+             log may be whole; if `squallctl status` shows a leader among the others, the node \
+             joins with a new folder",
             path_of(env, MEMBER)
         )));
     }
@@ -194,18 +219,27 @@ pub(super) async fn open<E: Env>(env: &E) -> Result<Content, BuildError> {
         execute(env, DiskOp::Create { file: JOINED.into() }).await?;
     }
     if let Some(record) = content.record.as_ref().filter(|_| !content.was_used) {
-        // The start that wrote the record may have failed to sync its names, and then no later sync makes them durable.
+        // The start that wrote the record may have failed to sync its names, and then no later sync
+        // makes them durable.
         execute(env, DiskOp::Remove { file: JOINED.into() }).await?;
         record.write(env).await?;
     }
     Ok(content)
 }
 
-/// Notes that the member has joined. It touches no name, so it does not disturb the server's own operations.
+/// Notes that the member has joined. It touches no name, so it does not disturb the server's own
+/// operations.
 pub(super) async fn note_joined<E: Env>(env: &E) -> Result<(), BuildError> {
-    execute(env, DiskOp::WriteSync { file: FileName::from(JOINED), offset: 0, bytes: Bytes::from_static(b"yes\n") })
-        .await
-        .map(drop)
+    execute(
+        env,
+        DiskOp::WriteSync {
+            file: FileName::from(JOINED),
+            offset: 0,
+            bytes: Bytes::from_static(b"yes\n"),
+        },
+    )
+    .await
+    .map(drop)
 }
 
 /// Notes that a copy of this folder has run elsewhere.
@@ -222,13 +256,18 @@ pub(super) async fn forget_copy<E: Env>(env: &E) -> Result<(), BuildError> {
 
 /// The path of a file beside the log, or of that folder, for messages.
 pub(super) fn path_of<E: Env>(env: &E, file: &str) -> String {
-    env.about_disk().folder.map_or_else(|| format!("the node's disk, {file}"), |folder| folder.join(file).display().to_string())
+    env.about_disk().folder.map_or_else(
+        || format!("the node's disk, {file}"),
+        |folder| folder.join(file).display().to_string(),
+    )
 }
 
 async fn execute<E: Env>(env: &E, op: DiskOp) -> Result<DiskReply, BuildError> {
     let of_store = || env.snapshot_store_failure().map(|why| format!("the snapshot store: {why}"));
     let failed = |error: DiskError| {
-        of_store().or(env.about_disk().failure).unwrap_or_else(|| format!("{}: {error}", path_of(env, MEMBER)))
+        of_store()
+            .or(env.about_disk().failure)
+            .unwrap_or_else(|| format!("{}: {error}", path_of(env, MEMBER)))
     };
     env.disk(op).await.map_err(|error| BuildError::Folder(failed(error)))
 }

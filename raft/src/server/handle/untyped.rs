@@ -1,4 +1,5 @@
-//! A handle without the type of its state machine. The tasks and futures of a handle depend on the environment only.
+//! A handle without the type of its state machine. The tasks and futures of a handle depend on the
+//! environment only.
 //!
 //! Not here: the reason for the boxed futures (`server/compiled.rs`).
 
@@ -39,7 +40,8 @@ pub(super) struct Hooks<E: Env> {
     /// `None` for a state machine of bytes.
     pub board: Option<Arc<Board>>,
     pub can_read: fn(&[u8]) -> bool,
-    /// Decodes the state if it comes from a snapshot. Returns false if the state machine has failed.
+    /// Decodes the state if it comes from a snapshot. Returns false if the state machine has
+    /// failed.
     pub has_state: fn(&dyn Any) -> bool,
     pub surveyed: fn(&dyn Any) -> Option<&dyn Surveyed>,
     pub after_restore: fn(&dyn Any, &Epoch) -> Option<Bytes>,
@@ -136,16 +138,29 @@ impl<E: Env> Untyped<E> {
 
     #[inline(never)]
     pub fn wait_applied(&self, index: LogIndex) -> Boxed<'_, Result<LogIndex, Failure>> {
-        Box::pin(self.in_time(self.inner.hub.until(move |view| Some(view.applied).filter(|applied| *applied >= index))))
+        Box::pin(
+            self.in_time(
+                self.inner
+                    .hub
+                    .until(move |view| Some(view.applied).filter(|applied| *applied >= index)),
+            ),
+        )
     }
 
     /// Waits for work at this member until the time limit. That work has no effect.
-    pub async fn in_time<T>(&self, work: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
+    pub async fn in_time<T>(
+        &self,
+        work: impl Future<Output = Result<T, Failure>>,
+    ) -> Result<T, Failure> {
         let until = self.client.deadline();
         tokio::select! {
             biased;
             result = work => result,
-            () = self.inner.env.sleep_until(until) => Err(Failure::OutOfTime(Standing([(self.inner.id, self.inner.status().to_string())].into()))),
+            () = self.inner.env.sleep_until(until) => Err(
+                Failure::OutOfTime(
+                    Standing([(self.inner.id, self.inner.status().to_string())].into())
+                )
+            ),
         }
     }
 }
@@ -158,7 +173,9 @@ impl<E: Env> Inner<E> {
 
     #[inline(never)]
     pub fn status(&self) -> Status {
-        let status = lock(&self.server).as_ref().map_or_else(|| lock(&self.last).0.clone(), |server| server.status());
+        let status = lock(&self.server)
+            .as_ref()
+            .map_or_else(|| lock(&self.last).0.clone(), |server| server.status());
         Status { is_removed: status.is_removed || self.hub.is_removed(), ..status }
     }
 
@@ -187,8 +204,9 @@ impl<E: Env> Inner<E> {
     fn take_server(&self, why: Failure) -> Option<Box<dyn AnyServer>> {
         self.hub.close(why);
         let server = &mut *lock(&self.server);
-        *lock(&self.last) =
-            server.as_ref().map(|server| (Status { role: None, leader: None, ..server.status() }, server.stats()))?;
+        *lock(&self.last) = server.as_ref().map(|server| {
+            (Status { role: None, leader: None, ..server.status() }, server.stats())
+        })?;
         server.take()
     }
 

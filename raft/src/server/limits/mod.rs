@@ -1,4 +1,5 @@
-//! Upper bounds of the driver: queues, frames, waits. Every queue has one and every wait has a deadline.
+//! Upper bounds of the driver: queues, frames, waits. Every queue has one and every wait has a
+//! deadline.
 //!
 //! Not here: the limits of consensus ([`crate::config::Limits`]). Read next: `shared_node`.
 
@@ -34,49 +35,62 @@ const MS: u64 = 1_000_000;
 pub struct Limits {
     /// Sizes of frames and messages.
     pub codec: codec::Limits,
-    /// The kinds of messages that this member uses ([`codec::KINDS`]). A simulator lowers it to run a member of an older release.
+    /// The kinds of messages that this member uses ([`codec::KINDS`]). A simulator lowers it to run
+    /// a member of an older release.
     #[doc(hidden)]
     pub kinds: u64,
-    /// Control messages that wait for one peer. More are dropped, because a late heartbeat is useless. Below 16, a message
-    /// is dropped only if one of its kind waits. Default 1,024.
+    /// Control messages that wait for one peer. More are dropped, because a late heartbeat is
+    /// useless. Below 16, a message is dropped only if one of its kind waits. Default 1,024.
     pub control_messages_max: usize,
-    /// Messages with entries that wait for one peer. No more appends are in flight to it. Default 1,024.
+    /// Messages with entries that wait for one peer. No more appends are in flight to it. Default
+    /// 1,024.
     pub bulk_messages_max: usize,
-    /// Payload bytes of those messages. A single message may exceed it. Appends in flight stay below it. Default 16 MiB.
+    /// Payload bytes of those messages. A single message may exceed it. Appends in flight stay
+    /// below it. Default 16 MiB.
     pub bulk_bytes_max: u64,
-    /// Bytes that are handed to the stream at once. Control messages wait for no more bulk than these and one part. A write
-    /// that control messages alone would fill grows until it has one part of bulk. Default 64 KiB.
+    /// Bytes that are handed to the stream at once. Control messages wait for no more bulk than
+    /// these and one part. A write that control messages alone would fill grows until it has one
+    /// part of bulk. Default 64 KiB.
     pub write_bytes: usize,
     /// Connections that have not identified yet. Default 64.
     pub strangers_max: usize,
-    /// Clients that are connected at the same time. Default 1,024. There are fewer if the process may not open enough
-    /// files: see [`Self::descriptors_kept`]. Members and operators have further places.
+    /// Clients that are connected at the same time. Default 1,024. There are fewer if the process
+    /// may not open enough files: see [`Self::descriptors_kept`]. Members and operators have
+    /// further places.
     pub sessions_max: usize,
-    /// Requests of one client that wait for an answer. The next one is not read before one of them is answered. Default 256.
+    /// Requests of one client that wait for an answer. The next one is not read before one of them
+    /// is answered. Default 256.
     pub session_requests_max: usize,
-    /// Bytes of all long answers on their way to clients. Answers of at most [`Self::write_bytes`] do not count, because
-    /// each client has one buffer for them. Queries and commands have half of the limit each, and a single answer may be longer
-    /// than that. One client has one answer to a query at a time, and a quarter of the half for commands. Default 64 MiB.
+    /// Bytes of all long answers on their way to clients. Answers of at most [`Self::write_bytes`]
+    /// do not count, because each client has one buffer for them. Queries and commands have half of
+    /// the limit each, and a single answer may be longer than that. One client has one answer to a
+    /// query at a time, and a quarter of the half for commands. Default 64 MiB.
     pub answers_bytes_max: usize,
-    /// Requests that are handed to the node together. Further ones form the next batch. All other inputs of the node,
-    /// heartbeats included, wait for a whole batch. Default 256: larger batches save little more.
+    /// Requests that are handed to the node together. Further ones form the next batch. All other
+    /// inputs of the node, heartbeats included, wait for a whole batch. Default 256: larger batches
+    /// save little more.
     pub batch_requests_max: usize,
-    /// Payload bytes of one batch, unless a single request is larger. Default 1 MiB, which one append carries by default.
+    /// Payload bytes of one batch, unless a single request is larger. Default 1 MiB, which one
+    /// append carries by default.
     pub batch_bytes_max: u64,
     /// A client that sends nothing for so long is disconnected. Default 60 s.
     pub session_idle_ns: u64,
-    /// Disk operations that wait for the disk. The store never has more than 3: it writes one batch, reads one piece back
-    /// and repairs one segment, or reads two pieces ahead during a recovery. Default 256.
+    /// Disk operations that wait for the disk. The store never has more than 3: it writes one
+    /// batch, reads one piece back and repairs one segment, or reads two pieces ahead during a
+    /// recovery. Default 256.
     pub disk_ops_max: usize,
-    /// Time limit for each of these: looking up a peer's name, connecting to one of its addresses, and the handshake, no
-    /// matter which side dialled. Default: the longest election timeout.
+    /// Time limit for each of these: looking up a peer's name, connecting to one of its addresses,
+    /// and the handshake, no matter which side dialled. Default: the longest election timeout.
     pub handshake_ns: u64,
-    /// If nothing is sent on a connection for so long, a ping follows, at the latest after twice this time. A client
-    /// gets pings at this interval while its next request is not read. Default: half of the longest election timeout.
+    /// If nothing is sent on a connection for so long, a ping follows, at the latest after twice
+    /// this time. A client gets pings at this interval while its next request is not read. Default:
+    /// half of the longest election timeout.
     pub keepalive_ns: u64,
-    /// A connection on which nothing arrives for so long is closed. Default: twice the longest election timeout.
+    /// A connection on which nothing arrives for so long is closed. Default: twice the longest
+    /// election timeout.
     pub idle_ns: u64,
-    /// Time limit for a write, to which [`Self::write_ns_per_kib`] is added. Default: the longest election timeout.
+    /// Time limit for a write, to which [`Self::write_ns_per_kib`] is added. Default: the longest
+    /// election timeout.
     pub write_ns: u64,
     /// Additional time for each KiB of a write. Default 1 ms, which is a megabyte per second.
     pub write_ns_per_kib: u64,
@@ -86,8 +100,9 @@ pub struct Limits {
     pub redial_max_ns: u64,
     /// Failed dials in a row after which messages for the peer are dropped and not kept. Default 3.
     pub breaker_failures: NonZeroU32,
-    /// Time limit for each step of a shutdown: answering the requests in flight, sending the answers, and ending the tasks. Default 2
-    /// s each, or twice the longest election timeout if that is more.
+    /// Time limit for each step of a shutdown: answering the requests in flight, sending the
+    /// answers, and ending the tasks. Default 2 s each, or twice the longest election timeout if
+    /// that is more.
     pub drain_ns: u64,
 }
 
@@ -154,7 +169,12 @@ impl Limits {
         for (field, found) in counts {
             require(found > 0, field, found as u64, "more than 0")?;
             // Channels and semaphores panic above this limit.
-            require(found <= Semaphore::MAX_PERMITS, field, found as u64, "at most an eighth of the largest number")?;
+            require(
+                found <= Semaphore::MAX_PERMITS,
+                field,
+                found as u64,
+                "at most an eighth of the largest number",
+            )?;
         }
         require(self.disk_ops_max >= 3, "disk_ops_max", self.disk_ops_max as u64, "at least 3")?;
         require(self.batch_bytes_max > 0, "batch_bytes_max", self.batch_bytes_max, "more than 0")?;
@@ -174,23 +194,29 @@ impl Limits {
             "more than twice keepalive_ns, or quiet connections are closed",
         )?;
         require(self.redial_min_ns > 0, "redial_min_ns", self.redial_min_ns, "more than 0")?;
-        require(self.redial_max_ns >= self.redial_min_ns, "redial_max_ns", self.redial_max_ns, "at least redial_min_ns")
+        require(
+            self.redial_max_ns >= self.redial_min_ns,
+            "redial_max_ns",
+            self.redial_max_ns,
+            "at least redial_min_ns",
+        )
     }
 
-    /// The number of descriptors that are reserved, and so not available to clients. They are for the files of this
-    /// server's disk, two connections to each peer, the requests of members and operators, and [`Self::strangers_max`]. A peer
-    /// needs two, because a new connection replaces the old one. A peer may also be among the unidentified connections.
+    /// The number of descriptors that are reserved, and so not available to clients. They are for
+    /// the files of this server's disk, two connections to each peer, the requests of members and
+    /// operators, and [`Self::strangers_max`]. A peer needs two, because a new connection replaces
+    /// the old one. A peer may also be among the unidentified connections.
     ///
-    /// Clients may use the rest of the process's limit (`ulimit -n`), which all servers in the process share. At most
-    /// half of that limit is reserved.
+    /// Clients may use the rest of the process's limit (`ulimit -n`), which all servers in the
+    /// process share. At most half of that limit is reserved.
     #[must_use]
     pub const fn descriptors_kept(&self, peers: usize) -> usize {
         let connections = peers.saturating_mul(2).saturating_add(places::beyond_clients(peers));
         OPEN_FILES_MAX.saturating_add(connections).saturating_add(self.strangers_max)
     }
 
-    /// Lowers the appends in flight to one follower to what its queue holds. A longer pipeline would lose its end there each time,
-    /// and the follower would catch up a few entries at a time.
+    /// Lowers the appends in flight to one follower to what its queue holds. A longer pipeline
+    /// would lose its end there each time, and the follower would catch up a few entries at a time.
     pub(super) fn fit_pipelines(&self, limits: &mut crate::config::Limits) {
         let appends_max = u32::try_from(self.bulk_messages_max).unwrap_or(u32::MAX);
         // The last append may exceed the limit of bytes in flight.
@@ -207,6 +233,11 @@ impl Limits {
     }
 }
 
-fn require(holds: bool, field: &'static str, found: u64, expected: &'static str) -> Result<(), LimitsError> {
+fn require(
+    holds: bool,
+    field: &'static str,
+    found: u64,
+    expected: &'static str,
+) -> Result<(), LimitsError> {
     if holds { Ok(()) } else { Err(LimitsError { field, found, expected }) }
 }

@@ -1,6 +1,8 @@
-//! The places for connections that send requests. Members and operators have their own, so that clients cannot shut them out.
+//! The places for connections that send requests. Members and operators have their own, so that
+//! clients cannot shut them out.
 //!
-//! A handshake claims a reserved place. Only a network with roles can check that claim; any other one trusts all who reach it.
+//! A handshake claims a reserved place. Only a network with roles can check that claim; any other
+//! one trusts all who reach it.
 //!
 //! Not here: the connections of consensus, which need no place ([`crate::server::peers`]).
 
@@ -14,7 +16,8 @@ const OPERATORS: usize = 24;
 /// The reserved places for each peer: its calls, its survey, a service's link, and a question.
 const PER_PEER: usize = 4;
 
-/// The places at which a client above the limit may ask for the status, and so finds the other members.
+/// The places at which a client above the limit may ask for the status, and so finds the other
+/// members.
 const QUESTIONS: usize = 8;
 
 /// The most connections beyond the limit on clients.
@@ -38,7 +41,8 @@ pub(in crate::server) struct Places {
 
 impl Places {
     pub fn new(clients_max: usize) -> Self {
-        let [clients, questions, reserved] = [clients_max, QUESTIONS, Semaphore::MAX_PERMITS].map(Semaphore::new).map(Arc::new);
+        let [clients, questions, reserved] =
+            [clients_max, QUESTIONS, Semaphore::MAX_PERMITS].map(Semaphore::new).map(Arc::new);
         Self { clients, questions, reserved }
     }
 
@@ -52,7 +56,8 @@ impl Places {
 
     pub(in crate::server) fn reserved(&self, peers: usize) -> Option<Place> {
         let place = Arc::clone(&self.reserved).try_acquire_owned().ok()?;
-        (Semaphore::MAX_PERMITS - self.reserved.available_permits() <= reserved(peers)).then_some(place)
+        (Semaphore::MAX_PERMITS - self.reserved.available_permits() <= reserved(peers))
+            .then_some(place)
     }
 
     pub(in crate::server) fn is_full(&self) -> bool {

@@ -1,10 +1,11 @@
-//! The number of files and connections that this process may still open. All servers in the process and the program
-//! around them share one limit.
+//! The number of files and connections that this process may still open. All servers in the process
+//! and the program around them share one limit.
 //!
-//! The system gives each new descriptor the lowest free number. So the number of a new connection shows how many
-//! descriptors the whole process uses.
+//! The system gives each new descriptor the lowest free number. So the number of a new connection
+//! shows how many descriptors the whole process uses.
 //!
-//! Not here: the number of descriptors that a server reserves ([`crate::server::limits::Limits::descriptors_kept`]).
+//! Not here: the number of descriptors that a server reserves
+//! ([`crate::server::limits::Limits::descriptors_kept`]).
 
 use std::os::fd::AsRawFd;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -27,7 +28,9 @@ impl Kept {
         if let Some(max) = limit()
             && kept as u64 > max / 2
         {
-            tracing::warn!(target: "squall", max, kept, "this process may open few files: its servers would keep more than half of them");
+            tracing::warn!(target: "squall", max, kept, "this process may open few files: its \
+                                                         servers would keep more than half of \
+                                                         them");
         }
         Self(count)
     }
@@ -45,7 +48,12 @@ pub(in crate::server) fn has_room_for_client(connection: &impl AsRawFd) -> bool 
     let left = left_for_clients(max, KEPT.load(Ordering::Relaxed));
     let has_room = u64::try_from(connection.as_raw_fd()).is_ok_and(|number| number < left);
     if !IS_FULL.swap(!has_room, Ordering::Relaxed) && !has_room {
-        tracing::warn!(target: "squall", max, left, "clients are refused, since this process may not open more files for them");
+        tracing::warn!(
+            target: "squall",
+            max,
+            left,
+            "clients are refused, since this process may not open more files for them"
+        );
     }
     has_room
 }
@@ -55,8 +63,8 @@ fn limit() -> Option<u64> {
     getrlimit(Resource::Nofile).current
 }
 
-/// The descriptors that clients may use. At most half of all are reserved, so that a process with a low limit still
-/// accepts clients.
+/// The descriptors that clients may use. At most half of all are reserved, so that a process with a
+/// low limit still accepts clients.
 fn left_for_clients(max: u64, kept: usize) -> u64 {
     max - (kept as u64).min(max / 2)
 }

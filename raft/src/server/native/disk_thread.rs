@@ -1,8 +1,9 @@
 //! A thread that only waits for a server's disk.
 //!
-//! A disk operation blocks, sometimes for seconds. The runtime has threads for blocking work, but they also look up names
-//! and do the work of the program around the server. If all of them were busy, a disk operation would wait for a name
-//! server, and the node would consider its disk stalled.
+//! A disk operation blocks, sometimes for seconds. The runtime has threads for blocking work, but
+//! they also look up names and do the work of the program around the server. If all of them were
+//! busy, a disk operation would wait for a name server, and the node would consider its disk
+//! stalled.
 //!
 //! ```text
 //!            an operation           release
@@ -35,7 +36,8 @@ const RETRY: Duration = Duration::from_millis(20);
 
 type DiskResult = Result<DiskReply, DiskError>;
 
-/// Files and the thread that works on them. Clones share both. The folder is released when the last clone is dropped.
+/// Files and the thread that works on them. Clones share both. The folder is released when the last
+/// clone is dropped.
 #[derive(Clone, Debug)]
 pub(in crate::server) struct DiskThread(Arc<Handle>);
 
@@ -64,7 +66,8 @@ struct DiskQueue {
 #[derive(Debug)]
 struct QueueState {
     files: FolderUse,
-    /// The queue to the thread. The thread begins with the first operation, because most clients never have one.
+    /// The queue to the thread. The thread begins with the first operation, because most clients
+    /// never have one.
     jobs: Option<mpsc::Sender<Job>>,
 }
 
@@ -82,7 +85,8 @@ impl Volume {
             Self::Memory(disk) => disk,
         };
         let Ok(DiskReply::Files(files)) = disk.execute(&DiskOp::List) else { return None };
-        let (mut usage, reserve) = (DiskUsage { free: disk.room()?.0, ..DiskUsage::default() }, reserve_name());
+        let (mut usage, reserve) =
+            (DiskUsage { free: disk.room()?.0, ..DiskUsage::default() }, reserve_name());
         for (file, len) in files {
             usage.used = usage.used.saturating_add(len);
             if parse_name(&file).is_some() {
@@ -130,7 +134,8 @@ impl DiskThread {
         Self(Arc::new(Handle(Arc::new(queue))))
     }
 
-    /// Carries out one operation, after all earlier ones. It continues even if nobody waits for it any more.
+    /// Carries out one operation, after all earlier ones. It continues even if nobody waits for it
+    /// any more.
     pub(in crate::server) async fn execute(&self, op: DiskOp) -> DiskResult {
         let (done, ended) = oneshot::channel();
         self.0.0.hand_over(Job::Disk(op, done))?;
@@ -159,10 +164,14 @@ impl DiskThread {
 
     pub(super) fn about(&self) -> AboutDisk {
         let DiskQueue { folder, is_in_memory, failure, .. } = &*self.0.0;
-        AboutDisk { folder: (!is_in_memory).then(|| folder.clone()), failure: lock(failure).clone() }
+        AboutDisk {
+            folder: (!is_in_memory).then(|| folder.clone()),
+            failure: lock(failure).clone(),
+        }
     }
 
-    /// Releases the folder: now, or as soon as the operation in flight has ended. Does not wait. Every later operation fails.
+    /// Releases the folder: now, or as soon as the operation in flight has ended. Does not wait.
+    /// Every later operation fails.
     pub(in crate::server) fn release(&self) {
         self.0.0.release();
     }
@@ -177,9 +186,13 @@ impl DiskQueue {
         if state.jobs.is_none() {
             let (jobs, queue) = mpsc::channel();
             let shared = Arc::clone(self);
-            let begun = thread::Builder::new().name("squall-disk".to_owned()).spawn(move || shared.work(&queue));
+            let begun = thread::Builder::new()
+                .name("squall-disk".to_owned())
+                .spawn(move || shared.work(&queue));
             if let Err(error) = begun {
-                tracing::error!(target: "squall", %error, "the thread for the disk cannot be started");
+                tracing::error!(
+                    target: "squall", %error, "the thread for the disk cannot be started"
+                );
                 return Err(DiskError::Io);
             }
             state.jobs = Some(jobs);
@@ -214,7 +227,12 @@ impl DiskQueue {
     }
 
     /// Carries out an operation in the folder, or in the snapshot store. A listing needs both.
-    fn route(&self, files: &mut Volume, op: &DiskOp, done: &oneshot::Sender<DiskResult>) -> DiskResult {
+    fn route(
+        &self,
+        files: &mut Volume,
+        op: &DiskOp,
+        done: &oneshot::Sender<DiskResult>,
+    ) -> DiskResult {
         let is_of_store = self.stores.takes(op);
         if is_of_store && *op != DiskOp::List {
             return self.stores.execute(op, Vec::new());
@@ -248,7 +266,8 @@ impl DiskQueue {
         }
         let last = std::mem::replace(&mut state.files, FolderUse::Released);
         drop(state);
-        // The stores and the files come first: a start that waits for the end of `leaving` then opens them.
+        // The stores and the files come first: a start that waits for the end of `leaving` then
+        // opens them.
         self.stores.close();
         drop(files);
         if let FolderUse::Leaving(leaving) = last {
@@ -256,23 +275,33 @@ impl DiskQueue {
         }
     }
 
-    /// Carries out an operation, and repeats it while no file can be opened. That is no failure of the disk, because
-    /// nothing was done. The operation waits until the program around the server, or the machine, has fewer files open.
-    fn carry_out(&self, files: &mut Files, op: &DiskOp, done: &oneshot::Sender<DiskResult>) -> DiskResult {
+    /// Carries out an operation, and repeats it while no file can be opened. That is no failure of
+    /// the disk, because nothing was done. The operation waits until the program around the server,
+    /// or the machine, has fewer files open.
+    fn carry_out(
+        &self,
+        files: &mut Files,
+        op: &DiskOp,
+        done: &oneshot::Sender<DiskResult>,
+    ) -> DiskResult {
         let mut has_waited = false;
         loop {
             let result = files.execute(op);
             let (Err(_), Some(failure)) = (&result, files.last_failure()) else { return result };
             if !failure.is_of_too_many_files() {
-                // The node learns only the kind of error. Operators also need the place and the cause.
-                let place = offset_of(op).map(|offset| format!(", at byte {offset}")).unwrap_or_default();
+                // The node learns only the kind of error. Operators also need the place and the
+                // cause.
+                let place =
+                    offset_of(op).map(|offset| format!(", at byte {offset}")).unwrap_or_default();
                 let failure = format!("{failure}{place}");
                 tracing::error!(target: "squall", %failure, "a disk operation failed");
                 *lock(&self.failure) = Some(failure);
                 return result;
             }
             if !has_waited {
-                tracing::warn!(target: "squall", %failure, "a disk operation waits until a file can be opened");
+                tracing::warn!(
+                    target: "squall", %failure, "a disk operation waits until a file can be opened"
+                );
             }
             has_waited = true;
             if done.is_closed() || self.is_released_within(RETRY) {
@@ -283,7 +312,9 @@ impl DiskQueue {
 
     fn is_released_within(&self, span: Duration) -> bool {
         let state = lock(&self.state);
-        let waited = self.released.wait_timeout_while(state, span, |state| matches!(state.files, FolderUse::Busy));
+        let waited = self
+            .released
+            .wait_timeout_while(state, span, |state| matches!(state.files, FolderUse::Busy));
         waited.is_ok_and(|(state, _)| !matches!(state.files, FolderUse::Busy))
     }
 
@@ -313,7 +344,9 @@ impl DiskQueue {
 
 const fn offset_of(op: &DiskOp) -> Option<u64> {
     match op {
-        DiskOp::Write { offset, .. } | DiskOp::WriteSync { offset, .. } | DiskOp::Read { offset, .. } => Some(*offset),
+        DiskOp::Write { offset, .. }
+        | DiskOp::WriteSync { offset, .. }
+        | DiskOp::Read { offset, .. } => Some(*offset),
         _ => None,
     }
 }

@@ -28,7 +28,8 @@ use super::stores::{LogOp, LogReply, LogStore, MemDisk, SnapshotStore};
 use crate::process::{DiskError, DiskOp, DiskReply};
 use crate::types::{ClusterId, LocalTime};
 
-/// The system's send buffer for one connection. Control messages wait for no more than these bytes of bulk.
+/// The system's send buffer for one connection. Control messages wait for no more than these bytes
+/// of bulk.
 const SEND_BUFFER_BYTES: u32 = 256 << 10;
 
 /// Connections that have arrived and are not accepted yet.
@@ -55,8 +56,9 @@ pub struct Native {
     runtime: Arc<OnceLock<Handle>>,
 }
 
-/// The time since this machine was started. It continues while the machine is suspended, so a leader that was suspended knows that its
-/// lease has ended. A hypervisor that pauses the machine may stop it, and the machine cannot tell.
+/// The time since this machine was started. It continues while the machine is suspended, so a
+/// leader that was suspended knows that its lease has ended. A hypervisor that pauses the machine
+/// may stop it, and the machine cannot tell.
 #[cfg(target_os = "linux")]
 fn running() -> Duration {
     let now = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
@@ -86,8 +88,8 @@ impl Native {
         Self { disk: Some(DiskThread::in_memory(disk)), disk_beside, ..Self::without_disk() }
     }
 
-    /// Keeps log and vote in a store. The environment needs a disk all the same, which always belongs to this store. The store is
-    /// dropped when the server has ended.
+    /// Keeps log and vote in a store. The environment needs a disk all the same, which always
+    /// belongs to this store. The store is dropped when the server has ended.
     #[must_use]
     pub fn with_log_store(self, store: impl LogStore) -> Self {
         if let Some(disk) = &self.disk {
@@ -96,7 +98,8 @@ impl Native {
         self
     }
 
-    /// Keeps snapshots in a store. The environment needs a disk all the same. The store is dropped when the server has ended.
+    /// Keeps snapshots in a store. The environment needs a disk all the same. The store is dropped
+    /// when the server has ended.
     #[must_use]
     pub fn with_snapshot_store(self, store: impl SnapshotStore) -> Self {
         if let Some(disk) = self.disk_of_snapshots() {
@@ -129,11 +132,16 @@ impl Native {
         Self { names, ..self }
     }
 
-    /// The runtime for a new task. A server's tasks all belong to its own, because its callers may have none, or one that ends
-    /// soon. A client has no disk, and may outlive its first runtime, so it prefers that of its caller.
+    /// The runtime for a new task. A server's tasks all belong to its own, because its callers may
+    /// have none, or one that ends soon. A client has no disk, and may outlive its first runtime,
+    /// so it prefers that of its caller.
     fn runtime(&self) -> Handle {
         let first = self.runtime.get_or_init(Handle::current);
-        if self.disk.is_some() { first.clone() } else { Handle::try_current().unwrap_or_else(|_| first.clone()) }
+        if self.disk.is_some() {
+            first.clone()
+        } else {
+            Handle::try_current().unwrap_or_else(|_| first.clone())
+        }
     }
 
     /// Takes a box, because tokio generates much code for each type of future.
@@ -155,13 +163,16 @@ impl Env for Native {
     type Task = AbortHandle;
 
     fn now(&self) -> LocalTime {
-        LocalTime(u64::try_from(running().saturating_sub(self.origin).as_nanos()).unwrap_or(u64::MAX))
+        LocalTime(
+            u64::try_from(running().saturating_sub(self.origin).as_nanos()).unwrap_or(u64::MAX),
+        )
     }
 
     fn sleep_until(&self, at: LocalTime) -> impl Future<Output = ()> + Send + 'static {
         let left = Duration::from_nanos(at.0.saturating_sub(self.now().0));
         // The caller may run on a plain thread.
-        let _entered = self.runtime.get().filter(|_| Handle::try_current().is_err()).map(Handle::enter);
+        let _entered =
+            self.runtime.get().filter(|_| Handle::try_current().is_err()).map(Handle::enter);
         tokio::time::sleep(left.min(FAR))
     }
 
@@ -207,7 +218,11 @@ impl Env for Native {
     }
 
     async fn disk(&self, op: DiskOp) -> Result<DiskReply, DiskError> {
-        match self.disk_of_snapshots().filter(|disk| disk.stores().takes(&op)).or(self.disk.as_ref()) {
+        match self
+            .disk_of_snapshots()
+            .filter(|disk| disk.stores().takes(&op))
+            .or(self.disk.as_ref())
+        {
             Some(disk) => disk.execute(op).await,
             None => Err(DiskError::Io),
         }
@@ -235,7 +250,10 @@ impl Env for Native {
 
     async fn disk_usage(&self) -> Option<DiskUsage> {
         // In the queue of snapshots, no large file changes during the measurement.
-        self.disk_of_snapshots().filter(|disk| !self.has_log_store() && !disk.stores().takes(&DiskOp::List))?.usage().await
+        self.disk_of_snapshots()
+            .filter(|disk| !self.has_log_store() && !disk.stores().takes(&DiskOp::List))?
+            .usage()
+            .await
     }
 
     fn about_disk(&self) -> AboutDisk {

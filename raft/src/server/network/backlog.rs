@@ -44,7 +44,9 @@ struct Waiting {
 
 impl Accept for Waiting {
     fn accept(&mut self) -> Operation<'_, Connection> {
-        Box::pin(async move { self.waiting.recv().await.ok_or_else(|| ErrorKind::NotConnected.into()) })
+        Box::pin(
+            async move { self.waiting.recv().await.ok_or_else(|| ErrorKind::NotConnected.into()) },
+        )
     }
 
     fn address(&self) -> String {

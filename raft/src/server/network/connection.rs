@@ -40,7 +40,8 @@ pub(super) struct Facts {
 }
 
 impl Connection {
-    /// A connection over this stream. The other side has every right, unless [`Self::with_identity`] says otherwise.
+    /// A connection over this stream. The other side has every right, unless
+    /// [`Self::with_identity`] says otherwise.
     #[must_use]
     pub fn new(stream: impl Stream) -> Self {
         Self { stream: Box::new(stream), peeked: BytesMut::new(), facts: Facts::default() }
@@ -102,12 +103,19 @@ impl Connection {
 
 impl fmt::Debug for Connection {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Connection").field("remote", &self.remote()).field("identity", &self.identity()).finish_non_exhaustive()
+        f.debug_struct("Connection")
+            .field("remote", &self.remote())
+            .field("identity", &self.identity())
+            .finish_non_exhaustive()
     }
 }
 
 impl AsyncRead for Connection {
-    fn poll_read(mut self: Pin<&mut Self>, context: &mut Context<'_>, into: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        into: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
         if self.peeked.is_empty() {
             return Pin::new(&mut self.stream).poll_read(context, into);
         }
@@ -119,12 +127,20 @@ impl AsyncRead for Connection {
 }
 
 impl AsyncWrite for Connection {
-    fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
         Pin::new(&mut self.stream).poll_write(context, bytes)
     }
 
     // TLS writes several records by one call.
-    fn poll_write_vectored(mut self: Pin<&mut Self>, context: &mut Context<'_>, all: &[IoSlice<'_>]) -> Poll<io::Result<usize>> {
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        all: &[IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
         Pin::new(&mut self.stream).poll_write_vectored(context, all)
     }
 

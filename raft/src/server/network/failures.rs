@@ -1,7 +1,7 @@
 //! The log of handshakes that failed at a server's listener.
 //!
-//! Anybody may connect, and members redial several times a second. So each cause gets one line in a while, which counts the
-//! failures that were left out.
+//! Anybody may connect, and members redial several times a second. So each cause gets one line in a
+//! while, which counts the failures that were left out.
 //!
 //! Not here: failed dials (`server::report`).
 
@@ -32,9 +32,18 @@ struct Logged {
 impl Failures {
     /// Logs a failed handshake, unless its cause was logged a moment ago.
     #[cold]
-    pub(in crate::server) fn note(&self, node: NodeId, now: LocalTime, remote: Option<&str>, error: &io::Error) {
+    pub(in crate::server) fn note(
+        &self,
+        node: NodeId,
+        now: LocalTime,
+        remote: Option<&str>,
+        error: &io::Error,
+    ) {
         // Probes of load balancers hang up, and so do dials that have lost their race.
-        if matches!(error.kind(), ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset | ErrorKind::BrokenPipe) {
+        if matches!(
+            error.kind(),
+            ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset | ErrorKind::BrokenPipe
+        ) {
             return;
         }
         let denial = Denial::of_error(error);
@@ -47,13 +56,18 @@ impl Failures {
         };
         if error.kind() == ErrorKind::NotFound {
             // A node that joins dials the members before they know it.
-            tracing::info!(target: "squall", node, left_out, "the handshake of {remote} failed: {cause}");
+            tracing::info!(
+                target: "squall", node, left_out, "the handshake of {remote} failed: {cause}"
+            );
         } else {
-            tracing::warn!(target: "squall", node, left_out, "the handshake of {remote} failed: {cause}");
+            tracing::warn!(
+                target: "squall", node, left_out, "the handshake of {remote} failed: {cause}"
+            );
         }
     }
 
-    /// Counts a failure. If it is due for a line, returns the number of failures since the last one.
+    /// Counts a failure. If it is due for a line, returns the number of failures since the last
+    /// one.
     fn count(&self, cause: Cause, now: LocalTime) -> Option<u64> {
         let mut causes = lock(&self.0);
         let logged = causes.entry(cause).or_insert(Logged { quiet_until: now, left_out: 0 });
@@ -73,8 +87,18 @@ mod tests {
     #[test]
     fn each_cause_has_one_line_in_a_while_which_counts_the_others() {
         let failures = Failures::default();
-        let (stalled, plain) = ((None, ErrorKind::TimedOut), (Some(Denial::SpeaksNoTls), ErrorKind::PermissionDenied));
-        let lines = [(stalled, 5), (stalled, 6), (plain, 7), (stalled, QUIET_NS + 4), (stalled, QUIET_NS + 5)];
-        assert_eq!(lines.map(|(cause, at)| failures.count(cause, LocalTime(at))), [Some(0), None, Some(0), None, Some(2)]);
+        let (stalled, plain) =
+            ((None, ErrorKind::TimedOut), (Some(Denial::SpeaksNoTls), ErrorKind::PermissionDenied));
+        let lines = [
+            (stalled, 5),
+            (stalled, 6),
+            (plain, 7),
+            (stalled, QUIET_NS + 4),
+            (stalled, QUIET_NS + 5),
+        ];
+        assert_eq!(
+            lines.map(|(cause, at)| failures.count(cause, LocalTime(at))),
+            [Some(0), None, Some(0), None, Some(2)]
+        );
     }
 }

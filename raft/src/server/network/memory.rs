@@ -17,11 +17,11 @@ use crate::server::env::tasks::lock;
 /// Bytes that may be on their way in each direction of a connection.
 const PIPE_BYTES: usize = 256 << 10;
 
-/// A network within one process. Any text is an address, but a membership change takes only the form `host:port`. Clones are the same
-/// network.
+/// A network within one process. Any text is an address, but a membership change takes only the
+/// form `host:port`. Clones are the same network.
 ///
-/// All links work at first. A cut breaks the open connections of a link in both directions, and refuses new ones. An address can
-/// always reach itself.
+/// All links work at first. A cut breaks the open connections of a link in both directions, and
+/// refuses new ones. An address can always reach itself.
 #[derive(Clone, Debug, Default)]
 pub struct MemNetwork(Arc<Mutex<State>>);
 
@@ -44,7 +44,8 @@ fn link(a: &str, b: &str) -> Link {
 struct Cuts {
     all: bool,
     isolated: BTreeSet<String>,
-    /// Links with a setting of their own, which overrides the other fields. True means that the link is cut.
+    /// Links with a setting of their own, which overrides the other fields. True means that the
+    /// link is cut.
     links: BTreeMap<Link, bool>,
 }
 
@@ -62,7 +63,8 @@ impl MemNetwork {
         Self::default()
     }
 
-    /// The network as the node or client at this address sees it. A server listens at this address, whichever one its settings name.
+    /// The network as the node or client at this address sees it. A server listens at this address,
+    /// whichever one its settings name.
     #[must_use]
     pub fn at(&self, address: impl AsRef<str>) -> Arc<dyn Network> {
         Arc::new(View { network: self.clone(), address: address.as_ref().to_owned() })
@@ -114,7 +116,11 @@ impl MemNetwork {
         let [ours, theirs] = [ours, theirs].map(|end| Arc::new(Mutex::new(Some(end))));
         state.ends.retain(|(_, end)| end.strong_count() > 0);
         state.ends.extend([&ours, &theirs].map(|end| (link.clone(), Arc::downgrade(end))));
-        state.listeners.get(to).unwrap_or(&Backlog::default()).push(Connection::new(End(theirs)).with_remote(from))?;
+        state
+            .listeners
+            .get(to)
+            .unwrap_or(&Backlog::default())
+            .push(Connection::new(End(theirs)).with_remote(from))?;
         Ok(Connection::new(End(ours)).with_remote(to))
     }
 }
@@ -130,7 +136,13 @@ struct View {
 
 impl Network for View {
     fn listen<'a>(&'a self, _address: &'a str) -> Operation<'a, Box<dyn Accept>> {
-        Box::pin(async move { lock(&self.network.0).listeners.entry(self.address.clone()).or_default().listen(&self.address) })
+        Box::pin(async move {
+            lock(&self.network.0)
+                .listeners
+                .entry(self.address.clone())
+                .or_default()
+                .listen(&self.address)
+        })
     }
 
     fn dial<'a>(&'a self, address: &'a str) -> Operation<'a, Connection> {
@@ -145,19 +157,30 @@ type Pipe = Mutex<Option<DuplexStream>>;
 struct End(Arc<Pipe>);
 
 impl End {
-    fn poll<T>(&self, poll: impl FnOnce(Pin<&mut DuplexStream>) -> Poll<io::Result<T>>) -> Poll<io::Result<T>> {
+    fn poll<T>(
+        &self,
+        poll: impl FnOnce(Pin<&mut DuplexStream>) -> Poll<io::Result<T>>,
+    ) -> Poll<io::Result<T>> {
         lock(&self.0).as_mut().map_or_else(|| Poll::Ready(Err(cut())), |pipe| poll(Pin::new(pipe)))
     }
 }
 
 impl AsyncRead for End {
-    fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, into: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+    fn poll_read(
+        self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        into: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
         self.poll(|pipe| pipe.poll_read(context, into))
     }
 }
 
 impl AsyncWrite for End {
-    fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+    fn poll_write(
+        self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
         self.poll(|pipe| pipe.poll_write(context, bytes))
     }
 

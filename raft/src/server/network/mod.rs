@@ -10,7 +10,8 @@
 //!
 //! [`Standard`] makes an [`Env`](super::env::Env) of a network, for a server or a client.
 //!
-//! Not here: the bytes on a stream (`server::frame`), and deadlines, which the driver sets. The manual is `docs/networks.md`.
+//! Not here: the bytes on a stream (`server::frame`), and deadlines, which the driver sets. The
+//! manual is `docs/networks.md`.
 
 mod connection;
 
@@ -49,8 +50,8 @@ pub use super::env::rights::{Identity, Role};
 /// The future of a network's operation. It may be dropped at any time.
 pub type Operation<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;
 
-/// Listens for connections and dials them. The meaning of an address is up to the network, but a membership change takes only the form
-/// `host:port`.
+/// Listens for connections and dials them. The meaning of an address is up to the network, but a
+/// membership change takes only the form `host:port`.
 ///
 /// A network that wraps another one must pass on all methods.
 pub trait Network: Send + Sync + 'static {
@@ -66,7 +67,8 @@ pub trait Network: Send + Sync + 'static {
     /// If nobody answers there. An error that holds a [`Denial`] is reported as that.
     fn dial<'a>(&'a self, address: &'a str) -> Operation<'a, Connection>;
 
-    /// The addresses behind a name, the best first. By default there are no names, and an address stands for itself.
+    /// The addresses behind a name, the best first. By default there are no names, and an address
+    /// stands for itself.
     ///
     /// # Errors
     /// If the name cannot be looked up.
@@ -74,8 +76,9 @@ pub trait Network: Send + Sync + 'static {
         Box::pin(async move { Ok(vec![name.to_owned()]) })
     }
 
-    /// Runs the network's own handshake on an accepted connection. Returns `None` if the connection was not meant for Raft and
-    /// has been passed on. Each call has a task of its own and a deadline, so it may wait for the other side.
+    /// Runs the network's own handshake on an accepted connection. Returns `None` if the connection
+    /// was not meant for Raft and has been passed on. Each call has a task of its own and a
+    /// deadline, so it may wait for the other side.
     ///
     /// # Errors
     /// If the connection is refused. The server logs the error.
@@ -83,7 +86,8 @@ pub trait Network: Send + Sync + 'static {
         Box::pin(async move { Ok(Some(accepted)) })
     }
 
-    /// The reason why the certificates of this side need an operator, if there is one. A member shows it in its status.
+    /// The reason why the certificates of this side need an operator, if there is one. A member
+    /// shows it in its status.
     ///
     /// # Errors
     /// If that cannot be found out. The status then shows the error.
@@ -94,7 +98,8 @@ pub trait Network: Send + Sync + 'static {
 
 /// The listener of a [`Network`].
 pub trait Accept: Send + 'static {
-    /// The next connection. Must not wait for its bytes, because that would delay all others: see [`Network::admit`].
+    /// The next connection. Must not wait for its bytes, because that would delay all others: see
+    /// [`Network::admit`].
     ///
     /// # Errors
     /// If this connection failed. The next one may succeed.

@@ -1,7 +1,7 @@
 //! Raft and the user's own protocol on one port, told apart by the first bytes of a connection.
 //!
-//! Raft's frames begin with a magic number, and its TLS handshakes name its protocol. So members need no prefix, and those of older
-//! releases can dial a shared port.
+//! Raft's frames begin with a magic number, and its TLS handshakes name its protocol. So members
+//! need no prefix, and those of older releases can dial a shared port.
 //!
 //! Not here: a port that the user's server owns ([`super::tunnel`]).
 
@@ -19,15 +19,17 @@ const RECORD_HEADER_LEN: usize = 5;
 
 /// A network that passes connections of other protocols on to an [`OtherProtocol`].
 ///
-/// Their clients must speak first, within [`Limits::handshake_ns`](crate::server::limits::Limits::handshake_ns), and must not begin
-/// with `Sq`. The port is open while Raft's server runs.
+/// Their clients must speak first, within
+/// [`Limits::handshake_ns`](crate::server::limits::Limits::handshake_ns), and must not begin with
+/// `Sq`. The port is open while Raft's server runs.
 #[derive(Debug)]
 pub struct SharedPort<N> {
     network: N,
     others: mpsc::Sender<Connection>,
 }
 
-/// The connections to a [`SharedPort`] that are not Raft's. If 1,024 of them wait, further ones are closed.
+/// The connections to a [`SharedPort`] that are not Raft's. If 1,024 of them wait, further ones are
+/// closed.
 #[derive(Debug)]
 pub struct OtherProtocol(mpsc::Receiver<Connection>);
 
@@ -41,7 +43,8 @@ impl<N: Network> SharedPort<N> {
 }
 
 impl OtherProtocol {
-    /// The next connection, with all of its bytes unread. `None` once the [`SharedPort`] is dropped.
+    /// The next connection, with all of its bytes unread. `None` once the [`SharedPort`] is
+    /// dropped.
     pub async fn accept(&mut self) -> Option<Connection> {
         self.0.recv().await
     }
@@ -81,7 +84,8 @@ impl<N: Network> Network for SharedPort<N> {
     }
 }
 
-/// Waits for no more bytes than the decision needs, because the first message of another protocol may be a single byte.
+/// Waits for no more bytes than the decision needs, because the first message of another protocol
+/// may be a single byte.
 async fn is_raft(connection: &mut Connection) -> io::Result<bool> {
     let first = connection.peek(1).await?[0];
     if first == MAGIC[0] {
@@ -92,6 +96,7 @@ async fn is_raft(connection: &mut Connection) -> io::Result<bool> {
     }
     let header = connection.peek(RECORD_HEADER_LEN).await?;
     let len = RECORD_HEADER_LEN + usize::from(u16::from_be_bytes([header[3], header[4]]));
-    // The record needs no parser: no host name contains a slash, and random bytes do not spell the name.
+    // The record needs no parser: no host name contains a slash, and random bytes do not spell the
+    // name.
     Ok(connection.peek(len).await?.windows(PROTOCOL.len()).any(|bytes| bytes == PROTOCOL))
 }

@@ -14,10 +14,12 @@ use crate::server::native::Native;
 use crate::store::log_store::{LogOp, LogReply};
 use crate::types::{ClusterId, LocalTime};
 
-/// See [`Env::crowded_handshake_ns`]. With 64 places, a server then gets through 640 stalled connections a second.
+/// See [`Env::crowded_handshake_ns`]. With 64 places, a server then gets through 640 stalled
+/// connections a second.
 const CROWDED_HANDSHAKE_NS: u64 = 100_000_000;
 
-/// An environment whose connections come from a [`Network`], and whose clock, tasks and disk come from a [`Native`].
+/// An environment whose connections come from a [`Network`], and whose clock, tasks and disk come
+/// from a [`Native`].
 #[derive(Clone)]
 pub struct Standard {
     native: Native,

@@ -30,7 +30,9 @@ impl Tcp {
 
 impl Network for Tcp {
     fn listen<'a>(&'a self, address: &'a str) -> Operation<'a, Box<dyn Accept>> {
-        Box::pin(async move { Ok(Box::new(Port(self.0.listen(address).await?)) as Box<dyn Accept>) })
+        Box::pin(
+            async move { Ok(Box::new(Port(self.0.listen(address).await?)) as Box<dyn Accept>) },
+        )
     }
 
     fn dial<'a>(&'a self, address: &'a str) -> Operation<'a, Connection> {

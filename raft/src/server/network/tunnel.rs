@@ -10,8 +10,9 @@ use super::backlog::Backlog;
 use super::{Accept, Connection, Network, Operation};
 use crate::server::env::tasks::lock;
 
-/// A network that opens no port. The user's server accepts connections and [hands them in](Self::hand_in), and the user's function
-/// dials. An upgraded HTTP request or a streaming call can be such a connection. Clones are the same tunnel.
+/// A network that opens no port. The user's server accepts connections and [hands them
+/// in](Self::hand_in), and the user's function dials. An upgraded HTTP request or a streaming call
+/// can be such a connection. Clones are the same tunnel.
 #[derive(Clone)]
 pub struct Tunnel {
     dial: Arc<dyn Fn(String) -> Operation<'static, Connection> + Send + Sync>,
@@ -31,7 +32,8 @@ impl Tunnel {
     /// Hands in a connection that another tunnel has dialled. Does not wait.
     ///
     /// # Errors
-    /// If no server listens on this tunnel, or 1,024 connections wait for it. The connection is then closed.
+    /// If no server listens on this tunnel, or 1,024 connections wait for it. The connection is
+    /// then closed.
     pub fn hand_in(&self, connection: Connection) -> io::Result<()> {
         lock(&self.backlog).push(connection)
     }

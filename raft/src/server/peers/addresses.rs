@@ -1,7 +1,8 @@
 //! The addresses at which a peer is dialled, in their order.
 //!
-//! The log, the settings and the last connection may each name another one. A wrong one must not hide the right one, because the
-//! mistake would show only when the present connection ends. So all are tried, and the handshake tells who is there.
+//! The log, the settings and the last connection may each name another one. A wrong one must not
+//! hide the right one, because the mistake would show only when the present connection ends. So all
+//! are tried, and the handshake tells who is there.
 //! Not here: the dialling ([`super::peer`]), and who is a peer ([`super::roster`]).
 
 /// The addresses of one peer.
@@ -11,7 +12,8 @@ pub(in crate::server) struct Addresses {
     pub(in crate::server) heard: Option<String>,
     in_log: Option<String>,
     in_settings: Option<String>,
-    /// The address at which the peer was reached last. Before the first dial that succeeds, the first one in the log.
+    /// The address at which the peer was reached last. Before the first dial that succeeds, the
+    /// first one in the log.
     last: Option<String>,
     is_member: bool,
 }
@@ -27,9 +29,11 @@ impl Addresses {
         self.in_log.as_deref().or(self.in_settings.as_deref())
     }
 
-    /// Takes over what the log says. Returns whether it names a new address in place of another one.
+    /// Takes over what the log says. Returns whether it names a new address in place of another
+    /// one.
     pub(super) fn follow_log(&mut self, is_member: bool, address: Option<&str>) -> bool {
-        let is_other = address.is_some() && self.named().is_some_and(|before| Some(before) != address);
+        let is_other =
+            address.is_some() && self.named().is_some_and(|before| Some(before) != address);
         self.is_member = is_member;
         if self.in_log.as_deref() != address {
             let before = std::mem::replace(&mut self.in_log, address.map(str::to_owned));
@@ -47,7 +51,9 @@ impl Addresses {
     pub(super) fn to_dial(&self) -> Vec<String> {
         let mut all: Vec<String> = Vec::new();
         for address in
-            [self.heard.as_deref(), self.named(), self.last.as_deref(), self.in_settings.as_deref()].into_iter().flatten()
+            [self.heard.as_deref(), self.named(), self.last.as_deref(), self.in_settings.as_deref()]
+                .into_iter()
+                .flatten()
         {
             if self.is_member && !all.iter().any(|known| known == address) {
                 all.push(address.to_owned());

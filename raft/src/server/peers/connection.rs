@@ -1,10 +1,13 @@
-//! A connection between two members. Messages go from the lanes to the stream, and from the stream to the node.
+//! A connection between two members. Messages go from the lanes to the stream, and from the stream
+//! to the node.
 //!
-//! The writer first sends all control messages, and then one part of a bulk message at a time. So a control message waits
-//! for no more than the bytes that are already in the stream. The reader is a task of its own. Otherwise two writers that
-//! each wait for the other side's reader would wait for ever.
+//! The writer first sends all control messages, and then one part of a bulk message at a time. So a
+//! control message waits for no more than the bytes that are already in the stream. The reader is a
+//! task of its own. Otherwise two writers that each wait for the other side's reader would wait for
+//! ever.
 //!
-//! Not here: when connections are made, and by which side ([`super::peer`]); bytes and frames ([`crate::server::codec`]).
+//! Not here: when connections are made, and by which side ([`super::peer`]); bytes and frames
+//! ([`crate::server::codec`]).
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -50,9 +53,16 @@ where
     let Identified { stream, receiver, .. } = identified;
     let kinds = receiver.abilities().kinds.min(link.shared.limits.kinds);
     link.shared.meet(link.peer, kinds);
-    receiver.abilities().address.iter().for_each(|address| link.shared.learn_address(link.peer, address));
+    receiver
+        .abilities()
+        .address
+        .iter()
+        .for_each(|address| link.shared.learn_address(link.peer, address));
     let (read_half, write_half) = tokio::io::split(stream);
-    let read_side = Arc::new(ReadSide { heard_ns: AtomicU64::new(link.shared.env.now().0), deaf: AtomicBool::new(false) });
+    let read_side = Arc::new(ReadSide {
+        heard_ns: AtomicU64::new(link.shared.env.now().0),
+        deaf: AtomicBool::new(false),
+    });
     let reader = StreamReader {
         shared: Arc::clone(link.shared),
         read_side: Arc::clone(&read_side),
@@ -61,7 +71,8 @@ where
     };
     let _reader = link.tasks.spawn_owned(reader.read(read_half, receiver));
     let Link { shared, lanes, peer, .. } = link;
-    let mut writer = Writer { shared, lanes, peer, kinds, read_side, bytes: BytesMut::new(), parts: None };
+    let mut writer =
+        Writer { shared, lanes, peer, kinds, read_side, bytes: BytesMut::new(), parts: None };
     mutant!(shared, ReconnectResendsBatch, writer.bytes = lanes.last_batch());
     writer.write(write_half).await;
 }
@@ -113,7 +124,8 @@ impl<S: StateMachine + Send + 'static, E: Env> Writer<'_, S, E> {
         }
     }
 
-    /// Returns whether nothing has arrived for too long. Then the connection is over, and is counted as idle.
+    /// Returns whether nothing has arrived for too long. Then the connection is over, and is
+    /// counted as idle.
     fn is_deaf(&self, now: LocalTime) -> bool {
         let heard = LocalTime(self.read_side.heard_ns.load(Ordering::Acquire));
         let deaf = now >= heard.plus_ns(self.shared.limits.idle_ns);
@@ -126,8 +138,9 @@ impl<S: StateMachine + Send + 'static, E: Env> Writer<'_, S, E> {
 
     /// Encodes messages from the lanes, up to the size of one write.
     ///
-    /// A write grows beyond that size until it has a frame of the bulk lane, if one waits. Otherwise control messages that fill a slow
-    /// link would starve that lane. The frame cannot go ahead of them, because bulk never overtakes a control message.
+    /// A write grows beyond that size until it has a frame of the bulk lane, if one waits.
+    /// Otherwise control messages that fill a slow link would starve that lane. The frame cannot go
+    /// ahead of them, because bulk never overtakes a control message.
     fn fill(&mut self) {
         let limits = &self.shared.limits;
         let mut frames = 0;
@@ -144,7 +157,8 @@ impl<S: StateMachine + Send + 'static, E: Env> Writer<'_, S, E> {
                         extra = 0;
                     }
                 } else {
-                    // The server's start checks that the engine creates no message that is too long.
+                    // The server's start checks that the engine creates no message that is too
+                    // long.
                     self.parts = Parts::new(&message, &limits.codec).ok();
                     add(&self.shared.counters.dropped_too_long, u64::from(self.parts.is_none()));
                 }
@@ -161,9 +175,11 @@ impl<S: StateMachine + Send + 'static, E: Env> Writer<'_, S, E> {
         add(&self.shared.counters.frames_sent, frames);
     }
 
-    /// Encodes a message in one frame. Returns the number of frames, which is 0 if the message is too long.
+    /// Encodes a message in one frame. Returns the number of frames, which is 0 if the message is
+    /// too long.
     fn put(&mut self, message: &Message) -> u64 {
-        let put = codec::encode_message(message, &self.shared.limits.codec, &mut self.bytes).is_ok();
+        let put =
+            codec::encode_message(message, &self.shared.limits.codec, &mut self.bytes).is_ok();
         add(&self.shared.counters.dropped_too_long, u64::from(!put));
         u64::from(put)
     }
@@ -205,9 +221,11 @@ struct StreamReader<S: StateMachine, E: Env> {
 impl<S: StateMachine + Send + 'static, E: Env> StreamReader<S, E> {
     async fn read(self, mut stream: impl AsyncRead + Unpin, mut receiver: Receiver) {
         let (env, limits) = (&self.shared.env, &self.shared.limits);
-        // A frame with a wrong length swallows all that follows. So an incomplete frame is a sign of life only for as long as its
-        // sender may write it.
-        let timeout_ns = limits.write_deadline_ns(limits.codec.frame_bytes_max as usize).saturating_add(limits.idle_ns);
+        // A frame with a wrong length swallows all that follows. So an incomplete frame is a sign
+        // of life only for as long as its sender may write it.
+        let timeout_ns = limits
+            .write_deadline_ns(limits.codec.frame_bytes_max as usize)
+            .saturating_add(limits.idle_ns);
         let mut incomplete_since: Option<LocalTime> = None;
         while let Some(frames) = self.take_all(&mut receiver) {
             if frames > 0 || receiver.buffer().is_empty() {
@@ -230,7 +248,8 @@ impl<S: StateMachine + Send + 'static, E: Env> StreamReader<S, E> {
         self.lanes.call();
     }
 
-    /// Passes on every message that has arrived completely. Returns their number, or `None` if the connection must end.
+    /// Passes on every message that has arrived completely. Returns their number, or `None` if the
+    /// connection must end.
     fn take_all(&self, receiver: &mut Receiver) -> Option<u64> {
         let mut frames = 0;
         loop {

@@ -1,8 +1,9 @@
-//! Explains a missing leader: measures how long the other voters take to answer, and logs the result.
+//! Explains a missing leader: measures how long the other voters take to answer, and logs the
+//! result.
 //!
-//! Members cannot elect a leader if their answers take longer than an election may last. Connections between them may not
-//! even be made, because the deadlines for those have the same length. So this connects as a client without a request,
-//! and with a long deadline.
+//! Members cannot elect a leader if their answers take longer than an election may last.
+//! Connections between them may not even be made, because the deadlines for those have the same
+//! length. So this connects as a client without a request, and with a long deadline.
 //!
 //! Not here: when a missing leader is worth a log line ([`crate::server::shared_node::report`]).
 
@@ -41,7 +42,10 @@ impl Diagnosis {
         loop {
             shared.leaderless.notified().await;
             // An election may be in flight, for example after a pause of the whole machine.
-            shared.env.sleep_until(shared.env.now().plus_ns(self.timing.election_timeout_max_ns)).await;
+            shared
+                .env
+                .sleep_until(shared.env.now().plus_ns(self.timing.election_timeout_max_ns))
+                .await;
             let voters = roster.voters();
             if voters.is_empty() || shared.leaderless_since().is_none() {
                 continue;
@@ -55,8 +59,13 @@ impl Diagnosis {
         }
     }
 
-    /// Asks one voter after the other. Nobody waits for the result, and members without a leader have enough to do.
-    async fn ask_all<S: StateMachine, E: Env>(&self, shared: &SharedNode<S, E>, voters: &[(NodeId, String)]) -> Answers {
+    /// Asks one voter after the other. Nobody waits for the result, and members without a leader
+    /// have enough to do.
+    async fn ask_all<S: StateMachine, E: Env>(
+        &self,
+        shared: &SharedNode<S, E>,
+        voters: &[(NodeId, String)],
+    ) -> Answers {
         let mut answers = Vec::new();
         for (node, address) in voters {
             answers.push((*node, self.round_trip_ns(shared, *node, address).await));
@@ -104,8 +113,8 @@ fn explain(answers: &Answers, timing: &Timing) -> String {
         let min = Span(timing.election_timeout_min_ns);
         let _ = write!(
             text,
-            "; with `timing.election_timeout_min_ns` at {min} nobody can be elected over such a distance: \
-             set the timings of all members to several times the slowest answer"
+            "; with `timing.election_timeout_min_ns` at {min} nobody can be elected over such a \
+             distance: set the timings of all members to several times the slowest answer"
         );
     }
     text
@@ -119,14 +128,21 @@ mod tests {
 
     #[test]
     fn slow_answers_are_set_beside_the_timings() {
-        let refused = Trouble::Connect { address: "10.0.0.3:7000".into(), error: "connection refused".into() };
+        let refused = Trouble::Connect {
+            address: "10.0.0.3:7000".into(),
+            error: "connection refused".into(),
+        };
         let answers = vec![(NodeId(2), Ok(320 * MS)), (NodeId(3), Err(refused))];
         assert_eq!(
             explain(&answers, &Timing::default()),
-            "node 2 answers after 320 ms, node 3 does not answer (cannot connect to 10.0.0.3:7000: connection refused); \
-             with `timing.election_timeout_min_ns` at 150 ms nobody can be elected over such a distance: \
-             set the timings of all members to several times the slowest answer"
+            "node 2 answers after 320 ms, node 3 does not answer (cannot connect to 10.0.0.3:7000: \
+             connection refused); with `timing.election_timeout_min_ns` at 150 ms nobody can be \
+             elected over such a distance: set the timings of all members to several times the \
+             slowest answer"
         );
-        assert_eq!(explain(&vec![(NodeId(2), Ok(MS))], &Timing::default()), "node 2 answers after 1 ms");
+        assert_eq!(
+            explain(&vec![(NodeId(2), Ok(MS))], &Timing::default()),
+            "node 2 answers after 1 ms"
+        );
     }
 }

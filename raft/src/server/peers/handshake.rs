@@ -1,10 +1,12 @@
 //! The first messages on a connection. They name the sender, its cluster and the receiver.
 //!
-//! The side that dialled speaks first. The other side answers a member only if it [admits](super::roster) that member and is
-//! the one that was meant. A client always gets an answer. Until both sides have identified, a connection can do nothing else, and it
-//! has little time.
+//! The side that dialled speaks first. The other side answers a member only if it
+//! [admits](super::roster) that member and is the one that was meant. A client always gets an
+//! answer. Until both sides have identified, a connection can do nothing else, and it has little
+//! time.
 //!
-//! Not here: deadlines, and the limit on unidentified connections ([`crate::server::listener`], [`super::peer`]).
+//! Not here: deadlines, and the limit on unidentified connections ([`crate::server::listener`],
+//! [`super::peer`]).
 
 use std::io::{self, ErrorKind};
 
@@ -51,7 +53,8 @@ where
     send(&mut stream, To::Member(ours.to), ours, shared).await?;
     let mut receiver = Receiver::new(shared.limits.codec);
     let hello = receive(&mut stream, &mut receiver, shared).await?;
-    let meant = hello.cluster == ours.cluster && hello.from.is_some_and(|peer| peer.node == ours.to);
+    let meant =
+        hello.cluster == ours.cluster && hello.from.is_some_and(|peer| peer.node == ours.to);
     let is_apart = cluster_pin::differ(shared.profile.origin, receiver.abilities().told.origin);
     if !meant || is_apart || ours.from.map(|me| me.node) != Some(hello.to) {
         add(&shared.counters.strangers_refused, 1);
@@ -61,7 +64,10 @@ where
 }
 
 /// Receives the handshake of the other side. The caller decides whether to answer it with [`send`].
-pub(in crate::server) async fn accepted<S, E>(mut stream: E::Stream, shared: &SharedNode<S, E>) -> io::Result<Identified<E>>
+pub(in crate::server) async fn accepted<S, E>(
+    mut stream: E::Stream,
+    shared: &SharedNode<S, E>,
+) -> io::Result<Identified<E>>
 where
     S: StateMachine + Send + 'static,
     E: Env,
@@ -91,15 +97,35 @@ where
 {
     let mut bytes = BytesMut::new();
     let (profile, address) = (&shared.profile, shared.profile.address.clone());
-    let told = Introduction { start: profile.start, origin: profile.origin, list: profile.list, ..Introduction::default() };
+    let told = Introduction {
+        start: profile.start,
+        origin: profile.origin,
+        list: profile.list,
+        ..Introduction::default()
+    };
     let (to, abilities) = match to {
         To::Client { is_refused } => {
-            let told = Introduction { address, election_timeout_ns: profile.scale.to_tell(), is_full: is_refused, ..told };
+            let told = Introduction {
+                address,
+                election_timeout_ns: profile.scale.to_tell(),
+                is_full: is_refused,
+                ..told
+            };
             (CLIENT, Abilities { answers_pings: true, told, ..Abilities::default() })
         }
         To::Member(to) => {
-            let are_members = shared.look(|node| [shared.me, to].into_iter().all(|id| node.members().contains(id)));
-            (to, Abilities { kinds: shared.limits.kinds, are_members, address, told, ..Abilities::default() })
+            let are_members = shared
+                .look(|node| [shared.me, to].into_iter().all(|id| node.members().contains(id)));
+            (
+                to,
+                Abilities {
+                    kinds: shared.limits.kinds,
+                    are_members,
+                    address,
+                    told,
+                    ..Abilities::default()
+                },
+            )
         }
     };
     codec::encode_hello_with(abilities, &Hello { to, ..*ours }, &mut bytes);
@@ -109,7 +135,11 @@ where
     stream.flush().await
 }
 
-async fn receive<S, E>(stream: &mut E::Stream, receiver: &mut Receiver, shared: &SharedNode<S, E>) -> io::Result<Hello>
+async fn receive<S, E>(
+    stream: &mut E::Stream,
+    receiver: &mut Receiver,
+    shared: &SharedNode<S, E>,
+) -> io::Result<Hello>
 where
     S: StateMachine + Send + 'static,
     E: Env,
@@ -121,12 +151,14 @@ where
                 return Ok(hello);
             }
             Ok(None) if !receiver.is_assembling() => {}
-            // Any other message before the handshake is as bad as an invalid frame. So is a part: its message may be
-            // long, and an unidentified connection must not take so much memory.
+            // Any other message before the handshake is as bad as an invalid frame. So is a part:
+            // its message may be long, and an unidentified connection must not take so much memory.
             other => {
                 add(&shared.counters.malformed, 1);
                 let cause = match other {
-                    Err(_) if Denial::is_tls(receiver.buffer()) => return Err(Denial::DemandsTls.into()),
+                    Err(_) if Denial::is_tls(receiver.buffer()) => {
+                        return Err(Denial::DemandsTls.into());
+                    }
                     Err(error) => error.to_string(),
                     Ok(_) => "found another message, expected a handshake".to_owned(),
                 };

@@ -1,4 +1,5 @@
-//! One task per peer. It keeps one connection to the peer, which either side may have dialled and both sides use.
+//! One task per peer. It keeps one connection to the peer, which either side may have dialled and
+//! both sides use.
 //!
 //! ```text
 //!            +---- pause (backoff, jitter) <---- dial failed, connection ended
@@ -8,13 +9,16 @@
 //!            +---- the peer dialled ----------+
 //! ```
 //!
-//! Both sides may dial at once. Then the connection that the member with the smaller id dialled stays. While its own dial is in
-//! flight, that member lets the peer's connection wait, and takes it only if its own dial fails. The other member drops its own
-//! connection as soon as the peer's arrives.
+//! Both sides may dial at once. Then the connection that the member with the smaller id dialled
+//! stays. While its own dial is in flight, that member lets the peer's connection wait, and takes
+//! it only if its own dial fails. The other member drops its own connection as soon as the peer's
+//! arrives.
 //!
-//! A peer that dials again has lost the present connection. So a newer connection always replaces an older one of the same side.
+//! A peer that dials again has lost the present connection. So a newer connection always replaces
+//! an older one of the same side.
 //!
-//! Not here: the messages on the connection ([`super::connection`]), and who may connect ([`crate::server::listener`]).
+//! Not here: the messages on the connection ([`super::connection`]), and who may connect
+//! ([`crate::server::listener`]).
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
@@ -37,7 +41,8 @@ use crate::server::stats::add;
 use crate::server::wire::Hello;
 use crate::types::{LocalTime, NodeId};
 
-/// The part of a peer that its task shares: the listener leaves connections here, and the log names another address.
+/// The part of a peer that its task shares: the listener leaves connections here, and the log names
+/// another address.
 pub(in crate::server) struct PeerSlot<E: Env> {
     addresses: Mutex<Addresses>,
     /// The latest connection that the peer has dialled and that was not taken yet.
@@ -119,7 +124,8 @@ impl<S: StateMachine + Send + 'static, E: Env> Peer<S, E> {
     /// Keeps a connection to the peer, for ever.
     pub(super) async fn keep_connected(self) {
         let limits = &self.shared.limits;
-        let mut backoff = Backoff::new(limits.redial_min_ns, limits.redial_max_ns, self.shared.env.entropy());
+        let mut backoff =
+            Backoff::new(limits.redial_min_ns, limits.redial_max_ns, self.shared.env.entropy());
         let mut connections: u64 = 0;
         loop {
             let mut identified = self.connect(&mut backoff).await;
@@ -130,7 +136,12 @@ impl<S: StateMachine + Send + 'static, E: Env> Peer<S, E> {
                 add(&self.shared.counters.connections, 1);
                 add(&self.shared.counters.reconnects, u64::from(connections > 1));
                 let ours_since = identified.ours.then(|| self.shared.env.now());
-                let link = Link { shared: &self.shared, tasks: &self.tasks, lanes: &self.lanes, peer: self.id };
+                let link = Link {
+                    shared: &self.shared,
+                    tasks: &self.tasks,
+                    lanes: &self.lanes,
+                    peer: self.id,
+                };
                 tokio::select! {
                     biased;
                     newer = self.replacement(ours_since) => identified = newer,
@@ -145,7 +156,9 @@ impl<S: StateMachine + Send + 'static, E: Env> Peer<S, E> {
     async fn replacement(&self, ours_since: Option<LocalTime>) -> Identified<E> {
         loop {
             let newer = self.slot.next().await;
-            let late = ours_since.is_some_and(|since| self.shared.env.now() < since.plus_ns(self.shared.limits.handshake_ns));
+            let late = ours_since.is_some_and(|since| {
+                self.shared.env.now() < since.plus_ns(self.shared.limits.handshake_ns)
+            });
             if !(late && self.ours_counts()) {
                 return newer;
             }
@@ -158,8 +171,8 @@ impl<S: StateMachine + Send + 'static, E: Env> Peer<S, E> {
         self.hello.from.is_some_and(|me| me.node < self.id)
     }
 
-    /// Waits after a connection has ended, because a peer that identifies and hangs up at once must not cause a busy
-    /// loop. After a long connection there is no pause.
+    /// Waits after a connection has ended, because a peer that identifies and hangs up at once must
+    /// not cause a busy loop. After a long connection there is no pause.
     async fn rest(&self, since: LocalTime, backoff: &mut Backoff) {
         let env = &self.shared.env;
         if env.now() >= since.plus_ns(self.shared.limits.redial_max_ns) {
@@ -198,9 +211,15 @@ impl<S: StateMachine + Send + 'static, E: Env> Peer<S, E> {
                 Ok(identified) => Some(identified),
                 Err(trouble) => {
                     outage.failed(who, &trouble);
-                    // An outage is logged once. The peer may have been down then, and come back with a bad certificate.
+                    // An outage is logged once. The peer may have been down then, and come back
+                    // with a bad certificate.
                     if trouble.denial().is_some_and(|cause| denials.insert(cause)) {
-                        tracing::warn!(target: "squall", node = shared.me.0, "node {} cannot be reached: {trouble}", self.id);
+                        tracing::warn!(
+                            target: "squall",
+                            node = shared.me.0,
+                            "node {} cannot be reached: {trouble}",
+                            self.id
+                        );
                     }
                     self.pause(backoff).await
                 }
@@ -228,8 +247,8 @@ impl<S: StateMachine + Send + 'static, E: Env> Peer<S, E> {
         }
     }
 
-    /// Waits for a connection from the peer, and then for as long as a successful dial may take. Our own dial may take
-    /// longer, if the peer's name cannot be looked up or has many addresses.
+    /// Waits for a connection from the peer, and then for as long as a successful dial may take.
+    /// Our own dial may take longer, if the peer's name cannot be looked up or has many addresses.
     async fn has_waited(&self) -> Identified<E> {
         self.slot.offered().await;
         let env = &self.shared.env;
@@ -245,7 +264,14 @@ impl<S: StateMachine + Send + 'static, E: Env> Peer<S, E> {
         };
         let mut first = None;
         for address in self.slot.addresses().to_dial() {
-            match dialling::reach(&self.shared.env, &address, self.shared.limits.handshake_ns, greet).await {
+            match dialling::reach(
+                &self.shared.env,
+                &address,
+                self.shared.limits.handshake_ns,
+                greet,
+            )
+            .await
+            {
                 Ok(identified) => {
                     self.slot.change(|addresses| addresses.reached(address));
                     return Ok(identified);
@@ -254,7 +280,10 @@ impl<S: StateMachine + Send + 'static, E: Env> Peer<S, E> {
             }
         }
         add(&self.shared.counters.dial_failures, 1);
-        Err(first.unwrap_or_else(|| Trouble::Name { name: format!("node {}", self.id), error: "it is no member".to_owned() }))
+        Err(first.unwrap_or_else(|| Trouble::Name {
+            name: format!("node {}", self.id),
+            error: "it is no member".to_owned(),
+        }))
     }
 
     /// Waits before the next dial. A connection from the peer ends the pause.

@@ -1,13 +1,16 @@
 //! The peers of a server: those of its settings, and the members whose addresses stand in the log.
 //!
-//! Only members are dialled. A peer that is no member any more may still connect, because it may not know of its removal.
+//! Only members are dialled. A peer that is no member any more may still connect, because it may
+//! not know of its removal.
 //!
-//! A member that has missed a change does not know the new members, and one of them may lead. So a server without a leader also lets
-//! nodes of its cluster in that it does not know. It learns their addresses from the log that they bring.
+//! A member that has missed a change does not know the new members, and one of them may lead. So a
+//! server without a leader also lets nodes of its cluster in that it does not know. It learns their
+//! addresses from the log that they bring.
 //!
-//! Any server lets an unknown node in that takes both for members. One of the two is about to bootstrap a second cluster, or has done
-//! so, and their greetings show that.
-//! Not here: the connection to a peer ([`super::peer`]), the order of its addresses ([`super::addresses`]).
+//! Any server lets an unknown node in that takes both for members. One of the two is about to
+//! bootstrap a second cluster, or has done so, and their greetings show that.
+//! Not here: the connection to a peer ([`super::peer`]), the order of its addresses
+//! ([`super::addresses`]).
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -40,7 +43,11 @@ pub(in crate::server) struct Roster<S: StateMachine, E: Env> {
 }
 
 impl<S: StateMachine + Send + 'static, E: Env> Roster<S, E> {
-    pub(in crate::server) fn new(shared: Arc<SharedNode<S, E>>, tasks: Arc<Tasks<E>>, hello: Hello) -> Self {
+    pub(in crate::server) fn new(
+        shared: Arc<SharedNode<S, E>>,
+        tasks: Arc<Tasks<E>>,
+        hello: Hello,
+    ) -> Self {
         Self { shared, tasks, hello, peers: Mutex::default() }
     }
 
@@ -58,16 +65,25 @@ impl<S: StateMachine + Send + 'static, E: Env> Roster<S, E> {
             peers
                 .iter()
                 .filter(|(id, _)| is_voter(**id))
-                .filter_map(|(id, slot)| Some((*id, slot.addresses().to_dial().into_iter().next()?)))
+                .filter_map(|(id, slot)| {
+                    Some((*id, slot.addresses().to_dial().into_iter().next()?))
+                })
                 .collect()
         })
     }
 
-    /// Returns whether a node that has dialled is a peer. It may become one now. `are_members` is what it says of both.
+    /// Returns whether a node that has dialled is a peer. It may become one now. `are_members` is
+    /// what it says of both.
     pub(in crate::server) fn admit(&self, id: NodeId, are_members: bool) -> bool {
-        let has_room = || lock(&self.peers).values().filter(|slot| slot.addresses().named().is_none()).count() < UNKNOWN_MAX;
+        let has_room = || {
+            lock(&self.peers).values().filter(|slot| slot.addresses().named().is_none()).count()
+                < UNKNOWN_MAX
+        };
         let must_greet = are_members && self.shared.limits.kinds >= KINDS_WITH_GREETINGS;
-        if self.slot(id).is_none() && (must_greet || self.shared.leaderless_since().is_some()) && has_room() {
+        if self.slot(id).is_none()
+            && (must_greet || self.shared.leaderless_since().is_some())
+            && has_room()
+        {
             self.meet(id);
         }
         self.slot(id).is_some()
@@ -90,18 +106,31 @@ impl<S: StateMachine + Send + 'static, E: Env> Roster<S, E> {
         ));
         self.shared.state().lanes.insert(id, Arc::clone(&lanes));
         let hello = Hello { to: id, ..self.hello };
-        let peer = Peer { shared: Arc::clone(&self.shared), tasks: Arc::clone(&self.tasks), slot, lanes, id, hello };
+        let peer = Peer {
+            shared: Arc::clone(&self.shared),
+            tasks: Arc::clone(&self.tasks),
+            slot,
+            lanes,
+            id,
+            hello,
+        };
         self.tasks.spawn(peer.keep_connected());
     }
 
     /// Checks that each address in the log is in use.
     pub(in crate::server) fn audit(&self) -> Result<(), String> {
         self.shared.look(|node| {
-            let Some(members) = node.core().map(crate::core::Core::membership) else { return Ok(()) };
+            let Some(members) = node.core().map(crate::core::Core::membership) else {
+                return Ok(());
+            };
             for id in members.members().into_iter().filter(|id| *id != self.shared.me) {
                 let Some(expected) = members.address(id) else { continue };
-                let found = self.slot(id).and_then(|slot| slot.addresses().named().map(str::to_owned));
-                ensure!(found.as_deref() == Some(expected), "found {found:?} as the address of node {id}, expected {expected}");
+                let found =
+                    self.slot(id).and_then(|slot| slot.addresses().named().map(str::to_owned));
+                ensure!(
+                    found.as_deref() == Some(expected),
+                    "found {found:?} as the address of node {id}, expected {expected}"
+                );
             }
             Ok(())
         })
@@ -111,14 +140,17 @@ impl<S: StateMachine + Send + 'static, E: Env> Roster<S, E> {
     pub(in crate::server) async fn follow_members(&self, diagnosis: Diagnosis) {
         loop {
             let changed = self.shared.members_changed.notified();
-            if let Some(members) = self.shared.look(|node| node.core().map(|core| core.membership().clone())) {
+            if let Some(members) =
+                self.shared.look(|node| node.core().map(|core| core.membership().clone()))
+            {
                 members.members().into_iter().for_each(|id| self.meet(id));
                 let peers = lock(&self.peers).clone();
                 for (id, slot) in peers {
                     let address = members.address(id);
                     let heard = lock(&self.shared.heard_addresses).get(&id).cloned();
                     slot.change(|addresses| addresses.heard = heard);
-                    let has_moved = slot.change(|addresses| addresses.follow_log(members.contains(id), address));
+                    let has_moved = slot
+                        .change(|addresses| addresses.follow_log(members.contains(id), address));
                     if let Some(address) = address.filter(|_| has_moved) {
                         self.try_address(diagnosis, id, address.to_owned());
                     }
@@ -128,7 +160,8 @@ impl<S: StateMachine + Send + 'static, E: Env> Roster<S, E> {
         }
     }
 
-    /// Warns if a member is not at its new address. The present connection would hide that for as long as it lasts.
+    /// Warns if a member is not at its new address. The present connection would hide that for as
+    /// long as it lasts.
     fn try_address(&self, diagnosis: Diagnosis, id: NodeId, address: String) {
         let shared = Arc::clone(&self.shared);
         self.tasks.spawn(async move {

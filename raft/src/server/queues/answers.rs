@@ -1,15 +1,16 @@
 //! Answers on their way to clients, and the limits on their size.
 //!
-//! A query is answered when its client's connection can take the answer, not as soon as the node could answer it. So a
-//! client that asks much and reads slowly has only one long answer in memory. All long answers together have a limit as
-//! well. An answer that finds no room waits in line, and is not in memory meanwhile.
+//! A query is answered when its client's connection can take the answer, not as soon as the node
+//! could answer it. So a client that asks much and reads slowly has only one long answer in memory.
+//! All long answers together have a limit as well. An answer that finds no room waits in line, and
+//! is not in memory meanwhile.
 //!
-//! Answers to commands are made when the commands are applied, even if the client does not read them. Those of one client
-//! may take a quarter of their room. An answer without room is replaced by `Reply::Unknown`, and the client may ask again
-//! with the same number.
+//! Answers to commands are made when the commands are applied, even if the client does not read
+//! them. Those of one client may take a quarter of their room. An answer without room is replaced
+//! by `Reply::Unknown`, and the client may ask again with the same number.
 //!
-//! Answers to queries and answers to commands have half of the room each. In one common room, a query could wait for ever for the
-//! room of answers that are queued behind it.
+//! Answers to queries and answers to commands have half of the room each. In one common room, a
+//! query could wait for ever for the room of answers that are queued behind it.
 //!
 //! Not here: the requests of clients ([`crate::server::requests::connection`]).
 
@@ -40,7 +41,8 @@ pub(in crate::server) type Numbered = (u64, Answer);
 
 /// The destination of an answer.
 pub(in crate::server) enum ReplyTo {
-    /// A client's connection: the request's id, a place in the connection's queue, and the client's share of the room.
+    /// A client's connection: the request's id, a place in the connection's queue, and the client's
+    /// share of the room.
     Session(u64, OwnedPermit<Numbered>, Arc<Semaphore>),
     /// A caller in this process.
     Caller(oneshot::Sender<Answer>),
@@ -69,7 +71,8 @@ impl ReplyTo {
     }
 }
 
-/// The room of a long answer until it is sent, both in the total of all clients and in the client's share.
+/// The room of a long answer until it is sent, both in the total of all clients and in the client's
+/// share.
 #[derive(Debug)]
 pub(in crate::server) struct Taken {
     _among_all: OwnedSemaphorePermit,
@@ -93,10 +96,12 @@ impl Room {
         Self { queries: half(), commands: half(), bytes_max, short_bytes: limits.write_bytes }
     }
 
-    /// The room that a long answer needs; `None` for a short one. An answer that is longer than its half needs all of it.
+    /// The room that a long answer needs; `None` for a short one. An answer that is longer than its
+    /// half needs all of it.
     pub(in crate::server) fn needed(&self, reply: &Reply) -> Option<u32> {
         let bytes = bytes_of(reply);
-        (bytes > self.short_bytes).then(|| u32::try_from(bytes.min(self.bytes_max)).unwrap_or(u32::MAX))
+        (bytes > self.short_bytes)
+            .then(|| u32::try_from(bytes.min(self.bytes_max)).unwrap_or(u32::MAX))
     }
 
     /// The share of the room for one client's answers to commands.
@@ -124,8 +129,13 @@ impl Room {
         let Some(bytes) = self.needed(&reply) else { return Answer::Reply(reply, None) };
         let of_client = bytes.min(u32::try_from(self.share_bytes()).unwrap_or(u32::MAX));
         let of_client = Arc::clone(share).try_acquire_many_owned(of_client).ok();
-        match of_client.as_ref().and_then(|_| Arc::clone(&self.commands).try_acquire_many_owned(bytes).ok()) {
-            Some(among_all) => Answer::Reply(reply, Some(Taken { _among_all: among_all, _of_client: of_client })),
+        match of_client
+            .as_ref()
+            .and_then(|_| Arc::clone(&self.commands).try_acquire_many_owned(bytes).ok())
+        {
+            Some(among_all) => {
+                Answer::Reply(reply, Some(Taken { _among_all: among_all, _of_client: of_client }))
+            }
             None => {
                 add(&counters.answers_without_room, 1);
                 Answer::Reply(Reply::Unknown, None)
@@ -137,7 +147,9 @@ impl Room {
 /// The length of the state machine's output in bytes.
 pub(in crate::server) const fn bytes_of(reply: &Reply) -> usize {
     match reply {
-        Reply::Applied { output, .. } | Reply::Answered { output, .. } | Reply::SnapshotBytes(output) => output.len(),
+        Reply::Applied { output, .. }
+        | Reply::Answered { output, .. }
+        | Reply::SnapshotBytes(output) => output.len(),
         _ => 0,
     }
 }

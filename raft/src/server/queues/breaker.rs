@@ -1,5 +1,5 @@
-//! A circuit breaker per peer. After several failures in a row, no messages are queued for the peer until it answers.
-//! During a trial, control messages are an exception.
+//! A circuit breaker per peer. After several failures in a row, no messages are queued for the peer
+//! until it answers. During a trial, control messages are an exception.
 //!
 //! ```text
 //!            success              failure, fewer than the threshold in a row
@@ -16,11 +16,12 @@
 //!                                               +-----------------------------------------------------+
 //! ```
 //!
-//! Without it, a node would fill the queues of a dead peer with messages that are stale when the peer returns. Raft needs
-//! none of them: it repeats dropped messages, as after a lost packet.
+//! Without it, a node would fill the queues of a dead peer with messages that are stale when the
+//! peer returns. Raft needs none of them: it repeats dropped messages, as after a lost packet.
 //!
-//! Not here: the length of the pauses ([`crate::server::backoff`]), clocks, sockets. The caller decides what counts as a success.
-//! It should be an *answer* of the peer, because a broken peer may still accept connections.
+//! Not here: the length of the pauses ([`crate::server::backoff`]), clocks, sockets. The caller
+//! decides what counts as a success. It should be an *answer* of the peer, because a broken peer
+//! may still accept connections.
 
 use std::num::NonZeroU32;
 
@@ -84,8 +85,8 @@ impl Breaker {
 
     /// Returns whether a message of this lane may be queued now.
     ///
-    /// During a trial only control messages may be queued. The trial consists of them, and they are small. They also let
-    /// an election notice a returned peer without waiting for the next round.
+    /// During a trial only control messages may be queued. The trial consists of them, and they are
+    /// small. They also let an election notice a returned peer without waiting for the next round.
     #[must_use]
     pub fn allows(&self, lane: Lane) -> bool {
         match self.state {
@@ -106,10 +107,13 @@ impl Breaker {
 
     /// Notes a failure of the peer. If the breaker opens, the next trial is due at `retry_at`.
     ///
-    /// An open breaker does not change. Otherwise failures that are reported late could put the trial off for ever.
+    /// An open breaker does not change. Otherwise failures that are reported late could put the
+    /// trial off for ever.
     pub fn on_failure(&mut self, retry_at: LocalTime) {
         self.state = match self.state {
-            State::Closed { failures } if failures + 1 < self.threshold.get() => State::Closed { failures: failures + 1 },
+            State::Closed { failures } if failures + 1 < self.threshold.get() => {
+                State::Closed { failures: failures + 1 }
+            }
             State::Closed { .. } | State::HalfOpen => State::Open { until: retry_at },
             open @ State::Open { .. } => open,
         };
@@ -132,7 +136,10 @@ impl Breaker {
 
     fn check(&self) {
         if let State::Closed { failures } = self.state {
-            debug_assert!(failures < self.threshold.get(), "{self:?} is closed in spite of its failures");
+            debug_assert!(
+                failures < self.threshold.get(),
+                "{self:?} is closed in spite of its failures"
+            );
         }
     }
 }
@@ -160,7 +167,8 @@ mod tests {
         ]
     }
 
-    /// A model that derives the state from the history: the events since the last success, and the trials.
+    /// A model that derives the state from the history: the events since the last success, and the
+    /// trials.
     #[derive(Default)]
     struct Model {
         failures: u32,
@@ -228,8 +236,8 @@ mod tests {
         }
     }
 
-    /// Checks that every state leads back to closed: a due trial begins, its success closes the breaker, and its failure
-    /// opens it again.
+    /// Checks that every state leads back to closed: a due trial begins, its success closes the
+    /// breaker, and its failure opens it again.
     fn never_sticks(mut breaker: Breaker) -> Result<(), TestCaseError> {
         if let State::Open { until } = breaker.state() {
             let mut early = breaker;

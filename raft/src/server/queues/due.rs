@@ -1,6 +1,7 @@
 //! The answers that are due to one client, in their order.
 //!
-//! Not here: answering the queries among them (`shared_node/querying.rs`), and sending ([`super::answers`]).
+//! Not here: answering the queries among them (`shared_node/querying.rs`), and sending
+//! ([`super::answers`]).
 
 use std::collections::VecDeque;
 
@@ -11,7 +12,8 @@ use super::answers::{Answer, Numbered, Ready};
 use crate::node::request::Reply;
 use crate::process::RequestId;
 
-/// The longest queries that are taken from the channel ahead of their answers, in total. Each frees a place for another request.
+/// The longest queries that are taken from the channel ahead of their answers, in total. Each frees
+/// a place for another request.
 const AHEAD_BYTES: usize = 64 << 10;
 
 /// The receiving end of a client's answers, which can look ahead.
@@ -25,7 +27,8 @@ impl Due {
         Self { channel, ahead: VecDeque::new() }
     }
 
-    /// Waits for the next answer, and returns whether it is a query. `None` if there will be no further answer.
+    /// Waits for the next answer, and returns whether it is a query. `None` if there will be no
+    /// further answer.
     pub(in crate::server) async fn wait(&mut self) -> Option<bool> {
         if self.ahead.is_empty() {
             let next = self.channel.recv().await?;
@@ -67,7 +70,9 @@ impl Due {
     /// Takes the next one of the [queries](Self::queries), which has got this reply.
     pub(in crate::server) fn take_query(&mut self, reply: Reply) -> Option<Ready> {
         match self.ahead.pop_front_if(|(_, answer)| matches!(answer, Answer::Query(..)))? {
-            (id, Answer::Query(ticket, query)) => Some(Ready { id, reply, room: None, query: Some((ticket, query)) }),
+            (id, Answer::Query(ticket, query)) => {
+                Some(Ready { id, reply, room: None, query: Some((ticket, query)) })
+            }
             (_, Answer::Reply(..)) => None,
         }
     }

@@ -22,13 +22,17 @@ impl Fence {
         let Some(core) = core.filter(|core| matches!(core.role(), Role::Leader(_))) else {
             return Some(Refused::NotLeader { leader: core.and_then(Core::leader) });
         };
-        self.term.is_some_and(|term| term != core.hard_state().term).then_some(Refused::NotLeader { leader: None })
+        self.term
+            .is_some_and(|term| term != core.hard_state().term)
+            .then_some(Refused::NotLeader { leader: None })
     }
 }
 
-/// Takes the fenced requests out of a batch. Returns those whose fence holds, and refuses the others.
+/// Takes the fenced requests out of a batch. Returns those whose fence holds, and refuses the
+/// others.
 ///
-/// They must be the node's next input, under the same lock. Any other request of the batch might end the leadership first.
+/// They must be the node's next input, under the same lock. Any other request of the batch might
+/// end the leadership first.
 pub(in crate::server) fn take_fenced(batch: &mut Vec<Asked>, core: Option<&Core>) -> Vec<Asked> {
     let mut passed = Vec::new();
     for (request, reply_to) in batch.extract_if(.., |(_, reply_to)| fence_of(reply_to).is_some()) {

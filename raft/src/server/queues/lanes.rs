@@ -1,9 +1,12 @@
-//! The messages that wait for one peer. There are two bounded queues, so that control messages never wait behind bulk.
+//! The messages that wait for one peer. There are two bounded queues, so that control messages
+//! never wait behind bulk.
 //!
-//! Raft tolerates lost messages, so a full queue drops new messages and counts them. While the peer's breaker is open,
-//! nothing is queued, because a peer that returns needs new messages and not old ones.
+//! Raft tolerates lost messages, so a full queue drops new messages and counts them. While the
+//! peer's breaker is open, nothing is queued, because a peer that returns needs new messages and
+//! not old ones.
 //!
-//! Not here: the stream ([`crate::server::peers::connection`]), when the breaker opens ([`crate::server::peers::peer`]).
+//! Not here: the stream ([`crate::server::peers::connection`]), when the breaker opens
+//! ([`crate::server::peers::peer`]).
 
 use std::collections::VecDeque;
 use std::mem::discriminant;
@@ -18,8 +21,9 @@ use crate::server::env::tasks::lock;
 use crate::server::limits::Limits;
 use crate::server::stats::{Counters, add, raise};
 
-/// A full control lane that is shorter than this still takes one message of each kind. One input of the node may send several
-/// kinds, such as a heartbeat and a read index. Each repetition would lose the same one.
+/// A full control lane that is shorter than this still takes one message of each kind. One input of
+/// the node may send several kinds, such as a heartbeat and a read index. Each repetition would
+/// lose the same one.
 const SHORT_LANE: usize = 16;
 
 /// The queues of one peer.
@@ -34,7 +38,8 @@ struct Queues {
     /// True if the writer may still have parts of a bulk message.
     has_parts: bool,
     breaker: Breaker,
-    /// The writer while it waits. This is not a `Notify`, because a task that wakes the writer has the lock anyway.
+    /// The writer while it waits. This is not a `Notify`, because a task that wakes the writer has
+    /// the lock anyway.
     writer: Option<Waker>,
     /// True if the writer must check its connection.
     called: bool,
@@ -46,7 +51,10 @@ struct Queues {
 }
 
 impl Lanes {
-    pub(in crate::server) fn new(breaker: Breaker, #[cfg(feature = "mutants")] bug: Option<crate::mutants::Mutant>) -> Self {
+    pub(in crate::server) fn new(
+        breaker: Breaker,
+        #[cfg(feature = "mutants")] bug: Option<crate::mutants::Mutant>,
+    ) -> Self {
         let queues = Queues {
             control: VecDeque::new(),
             bulk: VecDeque::new(),
@@ -67,7 +75,10 @@ impl Lanes {
     pub(in crate::server) async fn ready(&self) {
         std::future::poll_fn(|cx| {
             let queues = &mut *lock(&self.queues);
-            if std::mem::take(&mut queues.called) || !queues.control.is_empty() || !queues.bulk.is_empty() {
+            if std::mem::take(&mut queues.called)
+                || !queues.control.is_empty()
+                || !queues.bulk.is_empty()
+            {
                 return Poll::Ready(());
             }
             match &mut queues.writer {
@@ -121,7 +132,8 @@ impl Lanes {
         }
     }
 
-    /// The next message: a control message if there is one, else a bulk message unless `control_only` is set.
+    /// The next message: a control message if there is one, else a bulk message unless
+    /// `control_only` is set.
     pub(in crate::server) fn next(&self, control_only: bool) -> Option<Message> {
         let queues = &mut *lock(&self.queues);
         queues.has_parts = control_only;
@@ -173,8 +185,12 @@ impl Lanes {
     /// Compares the count of bytes with the messages that wait.
     pub(in crate::server) fn audit(&self) -> Result<(), String> {
         let queues = lock(&self.queues);
-        let (found, expected) = (queues.bulk_bytes, queues.bulk.iter().map(Message::payload_bytes).sum::<u64>());
-        ensure!(found == expected, "found a count of {found} bytes that wait for a peer, expected {expected}");
+        let (found, expected) =
+            (queues.bulk_bytes, queues.bulk.iter().map(Message::payload_bytes).sum::<u64>());
+        ensure!(
+            found == expected,
+            "found a count of {found} bytes that wait for a peer, expected {expected}"
+        );
         Ok(())
     }
 }
@@ -189,12 +205,17 @@ impl Queues {
         mutant!(self, UnboundedBacklog, return true);
         match message.lane() {
             Lane::Control => {
-                let is_new_kind =
-                    || self.control.iter().all(|waiting| discriminant(&waiting.body) != discriminant(&message.body));
-                self.control.len() < limits.control_messages_max || self.control.len() < SHORT_LANE && is_new_kind()
+                let is_new_kind = || {
+                    self.control
+                        .iter()
+                        .all(|waiting| discriminant(&waiting.body) != discriminant(&message.body))
+                };
+                self.control.len() < limits.control_messages_max
+                    || self.control.len() < SHORT_LANE && is_new_kind()
             }
             Lane::Bulk => {
-                let fits = self.bulk_bytes.saturating_add(message.payload_bytes()) <= limits.bulk_bytes_max;
+                let fits = self.bulk_bytes.saturating_add(message.payload_bytes())
+                    <= limits.bulk_bytes_max;
                 self.bulk.is_empty() || (fits && self.bulk.len() < limits.bulk_messages_max)
             }
         }
@@ -226,9 +247,17 @@ mod tests {
     impl Bench {
         /// Limits of three messages in each lane, and of 100 bytes of bulk.
         fn new() -> Self {
-            let config = Config::new(ClusterId(1), NodeId(1), Configuration::of_voters([NodeId(1)]).unwrap());
-            let limits =
-                Limits { control_messages_max: 3, bulk_messages_max: 3, bulk_bytes_max: 100, ..Limits::for_config(&config) };
+            let config = Config::new(
+                ClusterId(1),
+                NodeId(1),
+                Configuration::of_voters([NodeId(1)]).unwrap(),
+            );
+            let limits = Limits {
+                control_messages_max: 3,
+                bulk_messages_max: 3,
+                bulk_bytes_max: 100,
+                ..Limits::for_config(&config)
+            };
             let lanes = Lanes::new(
                 Breaker::new(NonZeroU32::MIN),
                 #[cfg(feature = "mutants")]
@@ -238,12 +267,23 @@ mod tests {
         }
 
         fn push(&self, body: Body) {
-            self.lanes.push(Message { envelope: Envelope::default(), body }, &self.limits, &self.counters);
+            self.lanes.push(
+                Message { envelope: Envelope::default(), body },
+                &self.limits,
+                &self.counters,
+            );
         }
 
         fn push_bulk(&self, bytes: usize) {
-            let entry = Entry { id: LogId::default(), payload: Payload::Command(Bytes::from(vec![0; bytes])) };
-            self.push(Body::Append { prev: LogId::default(), entries: [entry].into(), commit: LogIndex(0) });
+            let entry = Entry {
+                id: LogId::default(),
+                payload: Payload::Command(Bytes::from(vec![0; bytes])),
+            };
+            self.push(Body::Append {
+                prev: LogId::default(),
+                entries: [entry].into(),
+                commit: LogIndex(0),
+            });
         }
 
         fn push_control(&self, commit: u64) {
@@ -312,8 +352,8 @@ mod tests {
         assert_eq!([(); 4].map(|()| bench.next_bulk()), [true, true, true, false]);
     }
 
-    /// A writer that is not woken sends the message with the next heartbeat. That is only a little later, so no test of
-    /// time notices it.
+    /// A writer that is not woken sends the message with the next heartbeat. That is only a little
+    /// later, so no test of time notices it.
     #[test]
     fn the_writer_is_told_of_both_lanes() {
         let bench = Bench::new();

@@ -1,4 +1,5 @@
-//! The bounded queues between the node and the tasks around it. None of them knows the node's lock or a connection.
+//! The bounded queues between the node and the tasks around it. None of them knows the node's lock
+//! or a connection.
 //!
 //! | direction | modules |
 //! | --- | --- |

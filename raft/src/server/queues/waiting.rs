@@ -1,9 +1,10 @@
 //! Requests that wait for the node. Those that arrive while it is busy are handed over together.
 //!
-//! No request waits for a batch to fill up. A task that brings a request takes the node's lock as soon as it can get it. It then
-//! passes on all requests that have arrived meanwhile, including those of other tasks. So batches grow with the load of the node.
-//! Callers in the node's own process each bring one request, so a busy node first lets the other ready tasks run. The queue is
-//! bounded, because a place for each answer is reserved before.
+//! No request waits for a batch to fill up. A task that brings a request takes the node's lock as
+//! soon as it can get it. It then passes on all requests that have arrived meanwhile, including
+//! those of other tasks. So batches grow with the load of the node. Callers in the node's own
+//! process each bring one request, so a busy node first lets the other ready tasks run. The queue
+//! is bounded, because a place for each answer is reserved before.
 //!
 //! Not here: how the node handles a batch ([`crate::node`]).
 
@@ -97,20 +98,25 @@ mod tests {
     use crate::types::{ClusterId, NodeId};
 
     fn query(bytes: usize) -> Asked {
-        (Request::Query { query: Bytes::from(vec![0; bytes]) }, ReplyTo::Caller(oneshot::channel().0))
+        (
+            Request::Query { query: Bytes::from(vec![0; bytes]) },
+            ReplyTo::Caller(oneshot::channel().0),
+        )
     }
 
     #[test]
     fn a_batch_obeys_both_limits_and_is_never_empty() {
         let members = Configuration::of_voters([NodeId(1)]).expect("one voter");
         let config = Config::new(ClusterId(7), NodeId(1), members);
-        let limits = Limits { batch_requests_max: 3, batch_bytes_max: 10, ..Limits::for_config(&config) };
+        let limits =
+            Limits { batch_requests_max: 3, batch_bytes_max: 10, ..Limits::for_config(&config) };
         let waiting = Waiting::default();
         [4, 6, 1, 0, 0, 0, 0, 11, 10, 1].into_iter().for_each(|bytes| waiting.push(query(bytes)));
         let mut batches = Vec::new();
         loop {
             let (batch, more) = waiting.take(&limits);
-            batches.push(batch.iter().map(|(request, _)| payload_bytes(request)).collect::<Vec<_>>());
+            batches
+                .push(batch.iter().map(|(request, _)| payload_bytes(request)).collect::<Vec<_>>());
             if !more {
                 break;
             }

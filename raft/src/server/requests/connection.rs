@@ -1,10 +1,11 @@
 //! A client's connection: its requests go to the node, and the answers come back in any order.
 //!
-//! A place for the answer is reserved before the next request is read. So a client that sends requests and reads no
-//! answers is not read any more, and no queue grows. Requests that arrive together are handed to the node together.
+//! A place for the answer is reserved before the next request is read. So a client that sends
+//! requests and reads no answers is not read any more, and no queue grows. Requests that arrive
+//! together are handed to the node together.
 //!
-//! Not here: how answers are sent ([`crate::server::queues::answers`]), how the state machine treats sessions ([`crate::applier`]).
-//! The other end: [`crate::server::client`].
+//! Not here: how answers are sent ([`crate::server::queues::answers`]), how the state machine
+//! treats sessions ([`crate::applier`]). The other end: [`crate::server::client`].
 
 use std::sync::Arc;
 
@@ -26,7 +27,8 @@ use crate::types::LocalTime;
 
 type AnswerPlace = OwnedPermit<Numbered>;
 
-/// Serves a client until it hangs up, falls silent, violates the protocol, or does not take its answers.
+/// Serves a client until it hangs up, falls silent, violates the protocol, or does not take its
+/// answers.
 pub(in crate::server) async fn serve<S, E>(
     shared: Arc<SharedNode<S, E>>,
     tasks: Arc<Tasks<E>>,
@@ -43,7 +45,14 @@ pub(in crate::server) async fn serve<S, E>(
     let (share, pinged) = (shared.room.share(), Arc::new(Notify::new()));
     let is_older = !receiver.abilities().reads_second_format;
     // Not owned by the reader: after it has ended, the accepted requests are still answered.
-    tasks.spawn(super::writer::send_all(Arc::clone(&shared), place, write_half, waiting, Arc::clone(&pinged), is_older));
+    tasks.spawn(super::writer::send_all(
+        Arc::clone(&shared),
+        place,
+        write_half,
+        waiting,
+        Arc::clone(&pinged),
+        is_older,
+    ));
     let (env, idle_ns) = (shared.env.clone(), shared.limits.session_idle_ns);
     let mut idle = Idle::new(env.now(), idle_ns);
     let mut silence = std::pin::pin!(env.sleep_until(idle.doubted_at()));
@@ -69,7 +78,8 @@ pub(in crate::server) async fn serve<S, E>(
                 shared.serve_accepted();
                 let read = tokio::select! {
                     biased;
-                    // No answer can be sent any more. A client that pings would wait for its answers for ever.
+                    // No answer can be sent any more. A client that pings would wait for its
+                    // answers for ever.
                     () = answers.closed() => return,
                     read = read_half.read_buf(receiver.buffer()) => read.unwrap_or(0),
                     () = &mut silence => {
@@ -99,10 +109,11 @@ pub(in crate::server) async fn serve<S, E>(
     }
 }
 
-/// Reserves a place for one more answer. If none is free, the accepted requests are served first, because only their
-/// answers free a place.
+/// Reserves a place for one more answer. If none is free, the accepted requests are served first,
+/// because only their answers free a place.
 ///
-/// The client's pings are not read meanwhile. So it gets their answers unasked, or it would take the server for dead.
+/// The client's pings are not read meanwhile. So it gets their answers unasked, or it would take
+/// the server for dead.
 async fn place_for_answer<S, E>(
     shared: &SharedNode<S, E>,
     answers: &mpsc::Sender<Numbered>,
@@ -120,14 +131,16 @@ where
         tokio::select! {
             biased;
             place = answers.clone().reserve_owned() => return place,
-            () = shared.env.sleep_until(shared.env.now().plus_ns(shared.limits.keepalive_ns)) => pinged.notify_one(),
+            () = shared.env.sleep_until(shared.env.now().plus_ns(shared.limits.keepalive_ns)) =>
+                pinged.notify_one(),
         }
     }
 }
 
 /// The time in which a client has sent nothing.
 ///
-/// It ends only after a second look. A process that was stopped may see its timers before the bytes that came meanwhile.
+/// It ends only after a second look. A process that was stopped may see its timers before the bytes
+/// that came meanwhile.
 struct Idle {
     heard: LocalTime,
     limit_ns: u64,

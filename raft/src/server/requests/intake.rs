@@ -1,6 +1,8 @@
-//! The entrance for every request, of a remote client or of this process. Requests that pass the checks go to the node in batches.
+//! The entrance for every request, of a remote client or of this process. Requests that pass the
+//! checks go to the node in batches.
 //!
-//! Read next: [`super::status`] and [`crate::server::shared_node::gate`], which see each request first.
+//! Read next: [`super::status`] and [`crate::server::shared_node::gate`], which see each request
+//! first.
 
 use std::future::poll_fn;
 use std::task::Poll;
@@ -19,7 +21,8 @@ use crate::server::stats::add;
 use crate::types::NodeId;
 
 impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
-    /// Sends the node a request. The answer comes once, now or later. A busy node gets it together with those of other ready tasks.
+    /// Sends the node a request. The answer comes once, now or later. A busy node gets it together
+    /// with those of other ready tasks.
     pub(in crate::server) fn request(&self, request: Request, reply_to: ReplyTo) {
         self.accept(request, reply_to);
         if !self.waiting.is_busy() {
@@ -46,8 +49,8 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         }
     }
 
-    /// Hands all waiting requests to the node, including those of other tasks. Does nothing if another task has done so
-    /// meanwhile.
+    /// Hands all waiting requests to the node, including those of other tasks. Does nothing if
+    /// another task has done so meanwhile.
     pub(in crate::server) fn serve_accepted(&self) {
         // Before the lock, as in `handle`.
         let _told = self.report_panic();
@@ -71,25 +74,37 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
     fn refuse_unreachable(&self, batch: &mut Vec<Asked>, state: &NodeState<S>) {
         let unreachable = |request: &Request| {
             let Request::Change(change) = request else { return None };
-            let core = state.node.core().filter(|core| core.leader() == Some(self.me) && state.halted.is_none())?;
+            let core = state
+                .node
+                .core()
+                .filter(|core| core.leader() == Some(self.me) && state.halted.is_none())?;
             let next = change.apply_to(core.membership()).ok()?;
-            let gains =
-                |node: &NodeId| !core.membership().contains(*node) || next.is_voter(*node) && !core.membership().is_voter(*node);
-            let is_known = |node: &NodeId| *node == self.me || next.address(*node).is_some() || self.peers.contains_key(node);
+            let gains = |node: &NodeId| {
+                !core.membership().contains(*node)
+                    || next.is_voter(*node) && !core.membership().is_voter(*node)
+            };
+            let is_known = |node: &NodeId| {
+                *node == self.me || next.address(*node).is_some() || self.peers.contains_key(node)
+            };
             next.members().into_iter().filter(gains).find(|node| !is_known(node))
         };
-        for (request, reply_to) in batch.extract_if(.., |(request, _)| unreachable(request).is_some()) {
+        for (request, reply_to) in
+            batch.extract_if(.., |(request, _)| unreachable(request).is_some())
+        {
             if let Some(node) = unreachable(&request) {
                 reply_to.send(Answer::Reply(Reply::NotChanged(ChangeError::NoAddress(node)), None));
             }
         }
     }
 
-    /// Gives each request an id and notes the destination of its answer. Refuses the whole batch if the node stops or has halted.
+    /// Gives each request an id and notes the destination of its answer. Refuses the whole batch if
+    /// the node stops or has halted.
     fn open(&self, batch: Vec<Asked>, state: &mut NodeState<S>) -> Option<Input<Node<S>>> {
         if state.stopping || state.halted.is_some() {
             add(&self.counters.refused_stopping, batch.len() as u64);
-            batch.into_iter().for_each(|(_, reply_to)| reply_to.send(Answer::Reply(Reply::Refused(Refused::NotReady), None)));
+            batch.into_iter().for_each(|(_, reply_to)| {
+                reply_to.send(Answer::Reply(Reply::Refused(Refused::NotReady), None))
+            });
             return None;
         }
         let mut open = |(request, reply_to)| {
@@ -108,7 +123,8 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
     }
 }
 
-/// Puts the task at the end of the runtime's queue. `yield_now` would also wait for a poll of the sockets, and needs tokio's runtime.
+/// Puts the task at the end of the runtime's queue. `yield_now` would also wait for a poll of the
+/// sockets, and needs tokio's runtime.
 async fn let_others_run() {
     let mut has_yielded = false;
     poll_fn(|context| {

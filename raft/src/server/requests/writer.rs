@@ -20,8 +20,9 @@ use crate::server::wire::codec;
 
 /// Sends a client its answers, and answers its pings.
 ///
-/// Ends when the reader has ended and every request has its answer, or when an answer cannot be sent. It holds the
-/// client's place until then. Otherwise clients that ask and hang up could leave more behind than the limit on clients allows.
+/// Ends when the reader has ended and every request has its answer, or when an answer cannot be
+/// sent. It holds the client's place until then. Otherwise clients that ask and hang up could leave
+/// more behind than the limit on clients allows.
 pub(super) async fn send_all<S, E>(
     shared: Arc<SharedNode<S, E>>,
     _place: OwnedSemaphorePermit,
@@ -33,7 +34,8 @@ pub(super) async fn send_all<S, E>(
     S: StateMachine + Send + 'static,
     E: Env,
 {
-    let mut speaker = Speaker { shared: &shared, stream, pinged: &pinged, is_older, bytes: BytesMut::new() };
+    let mut speaker =
+        Speaker { shared: &shared, stream, pinged: &pinged, is_older, bytes: BytesMut::new() };
     let mut due = Due::new(answers);
     loop {
         let is_query = tokio::select! {
@@ -67,8 +69,8 @@ pub(super) async fn send_all<S, E>(
 struct Speaker<'a, S: StateMachine, E: Env, T> {
     shared: &'a SharedNode<S, E>,
     stream: T,
-    /// Notified when the client has pinged. Pings that arrive together have one answer. Any other answer also shows that
-    /// the server is alive.
+    /// Notified when the client has pinged. Pings that arrive together have one answer. Any other
+    /// answer also shows that the server is alive.
     pinged: &'a Notify,
     /// True if the client knows only the first encoding of values.
     is_older: bool,
@@ -81,8 +83,8 @@ where
     E: Env,
     T: AsyncWrite + Unpin,
 {
-    /// Sends the encoded answers, and after them the last answer of a batch. That one may be long. If there is no room for it, it
-    /// waits, and is not in memory meanwhile.
+    /// Sends the encoded answers, and after them the last answer of a batch. That one may be long.
+    /// If there is no room for it, it waits, and is not in memory meanwhile.
     async fn finish(&mut self, mut last: Ready) -> bool {
         let room = &self.shared.room;
         if let (Some(bytes), Some((ticket, query))) = (room.needed(&last.reply), &last.query) {
@@ -93,7 +95,8 @@ where
                 if last.room.is_none() {
                     return false;
                 }
-                // The new answer may be longer than the one that the room was taken for. The difference is not counted.
+                // The new answer may be longer than the one that the room was taken for. The
+                // difference is not counted.
                 let Some(turn) = self.wait_for(self.shared.turn()).await else { return false };
                 last.reply = self.shared.answer_one(&turn, *ticket, query).await;
             }
@@ -108,10 +111,11 @@ where
         sent
     }
 
-    /// Waits in a line, and answers the client's pings meanwhile. `None` if the client does not take even those answers.
+    /// Waits in a line, and answers the client's pings meanwhile. `None` if the client does not
+    /// take even those answers.
     ///
-    /// The wait ends even in the middle of such an answer, whose rest goes out with the next one. Otherwise a client that reads
-    /// nothing would keep the place from all others.
+    /// The wait ends even in the middle of such an answer, whose rest goes out with the next one.
+    /// Otherwise a client that reads nothing would keep the place from all others.
     async fn wait_for<W>(&mut self, place: impl Future<Output = Option<W>>) -> Option<W> {
         let answer_pings = async {
             self.pinged.notified().await;
@@ -139,9 +143,11 @@ where
         add(&self.shared.counters.bytes_sent, (self.bytes.len() - before) as u64);
     }
 
-    /// Writes the encoded bytes to the stream. Returns false if the client does not take them in time.
+    /// Writes the encoded bytes to the stream. Returns false if the client does not take them in
+    /// time.
     async fn send(&mut self) -> bool {
-        let (env, limits, counters) = (&self.shared.env, &self.shared.limits, &self.shared.counters);
+        let (env, limits, counters) =
+            (&self.shared.env, &self.shared.limits, &self.shared.counters);
         let deadline = env.now().plus_ns(limits.write_deadline_ns(self.bytes.len()));
         let (stream, bytes) = (&mut self.stream, &mut self.bytes);
         let sent = async {
@@ -159,7 +165,8 @@ where
     }
 
     fn encode(&mut self, Ready { id, reply, .. }: &mut Ready) {
-        let (before, gate, limits) = (self.bytes.len(), self.shared.profile.gate.as_ref(), &self.shared.limits.codec);
+        let (before, gate, limits) =
+            (self.bytes.len(), self.shared.profile.gate.as_ref(), &self.shared.limits.codec);
         if let (Reply::Applied { output, .. } | Reply::Answered { output, .. }, Some(gate), true) =
             (&mut *reply, gate, self.is_older)
         {
@@ -168,8 +175,12 @@ where
         if let Err(too_long) = codec::encode_reply(*id, reply, limits, &mut self.bytes) {
             add(&self.shared.counters.dropped_too_long, 1);
             // The client must not wait for it. Only a query is sure to have had no effect.
-            let short = match (&*reply, gate.and_then(|gate| gate.no_answer(&format!("its answer is too long for a {too_long}"))))
-            {
+            let short = match (
+                &*reply,
+                gate.and_then(|gate| {
+                    gate.no_answer(&format!("its answer is too long for a {too_long}"))
+                }),
+            ) {
                 (Reply::Answered { .. }, _) => Reply::Refused(Refused::TooLarge),
                 (&Reply::Applied { index, .. }, Some(output)) => Reply::Applied { index, output },
                 _ => Reply::Unknown,

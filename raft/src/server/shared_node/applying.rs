@@ -1,7 +1,7 @@
 //! The state machine's work in the background.
 //!
-//! The node's lock is free while commands are applied, so votes and heartbeats do not wait for them. Queries do: the state
-//! machine serves one or the other, in turns.
+//! The node's lock is free while commands are applied, so votes and heartbeats do not wait for
+//! them. Queries do: the state machine serves one or the other, in turns.
 //! Not here: the commands that are due ([`crate::node::Job`]).
 
 use std::any::Any;
@@ -16,10 +16,12 @@ use crate::node::{HaltReason, Job, Node};
 use crate::server::env::Env;
 use crate::types::LogIndex;
 
-/// The end of a read: the last entry that its state includes, and its result or the payload of its panic.
+/// The end of a read: the last entry that its state includes, and its result or the payload of its
+/// panic.
 pub(in crate::server) type Lent<R> = oneshot::Receiver<(LogIndex, Result<R, Box<dyn Any + Send>>)>;
 
-/// The time after which a job ends, even if more commands wait. Their clients need not wait for the rest.
+/// The time after which a job ends, even if more commands wait. Their clients need not wait for the
+/// rest.
 const JOB_NS: u64 = 5_000_000;
 
 impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
@@ -28,7 +30,10 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         if state.applies || state.halted.is_some() {
             return;
         }
-        let (Some(commands), Some(this)) = (state.node.commands_waiting(), self.this.upgrade()) else { return };
+        let (Some(commands), Some(this)) = (state.node.commands_waiting(), self.this.upgrade())
+        else {
+            return;
+        };
         state.applies = true;
         match Arc::clone(&self.turns).try_acquire_owned() {
             Ok(turn) => {
@@ -56,7 +61,9 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             let before = job.applier().applied();
             match catch_unwind(AssertUnwindSafe(|| job.run(|| self.env.now() < until))) {
                 Ok(()) => Ok(job),
-                Err(panic) => Err(describe_panic(before, job.applier().applied(), &words_of(&*panic))),
+                Err(panic) => {
+                    Err(describe_panic(before, job.applier().applied(), &words_of(&*panic)))
+                }
             }
         });
         let _told = self.report_panic();
@@ -66,8 +73,8 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         self.carry_out(self.env.now(), &mut state);
     }
 
-    /// Runs a read on the thread of the state machine, so that consensus continues meanwhile. The caller has the turn. Gives the query
-    /// back if the state machine is not there.
+    /// Runs a read on the thread of the state machine, so that consensus continues meanwhile. The
+    /// caller has the turn. Gives the query back if the state machine is not there.
     ///
     /// A read changes nothing, so its panic is the caller's and does not halt the node.
     pub(in crate::server) fn read_in_background<Q: Send + 'static, R: Send + 'static>(
@@ -85,12 +92,16 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         read: impl FnOnce(&Applier<S>, Q) -> R + Send + 'static,
     ) -> Result<Lent<R>, Q> {
         let state = &mut *self.state();
-        let has_state = state.halted.is_none() && state.node.applier().is_some_and(|applier| applier.witness().is_none());
+        let has_state = state.halted.is_none()
+            && state.node.applier().is_some_and(|applier| applier.witness().is_none());
         let Some(this) = self.this.upgrade().filter(|_| has_state) else { return Err(query) };
         let Some(job) = state.node.take_for_reading() else { return Err(query) };
         let (done, result) = oneshot::channel();
         self.env.work(0..0, move || {
-            let result = (job.applier().applied(), catch_unwind(AssertUnwindSafe(|| read(job.applier(), query))));
+            let result = (
+                job.applier().applied(),
+                catch_unwind(AssertUnwindSafe(|| read(job.applier(), query))),
+            );
             let _told = this.report_panic();
             let mut state = this.give_back(Ok(Some(job)));
             this.carry_out(this.env.now(), &mut state);
@@ -100,7 +111,8 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         Ok(result)
     }
 
-    /// Puts the state machine of a job back into the node. After a panic the state machine is lost, and the node halts.
+    /// Puts the state machine of a job back into the node. After a panic the state machine is lost,
+    /// and the node halts.
     fn give_back(&self, worked: Result<Option<Job<S>>, String>) -> MutexGuard<'_, NodeState<S>> {
         let mut state = self.state();
         match worked {
@@ -126,7 +138,10 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
     /// Gives read access to the node and its state machine. Waits for the job in flight.
     pub(in crate::server) fn inspect<R>(&self, look: impl FnOnce(&Node<S>) -> R) -> R {
         let mut state = self.state();
-        while state.halted.is_none() && state.node.core().is_some() && state.node.applier().is_none() {
+        while state.halted.is_none()
+            && state.node.core().is_some()
+            && state.node.applier().is_none()
+        {
             state.inspectors += 1;
             state = self.wait(state);
             state.inspectors -= 1;
@@ -147,17 +162,30 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
 
 /// The message of a panic, in one short line.
 pub(super) fn words_of(panic: &(dyn Any + Send)) -> String {
-    let words = panic.downcast_ref::<&str>().copied().or_else(|| panic.downcast_ref::<String>().map(String::as_str));
-    words.unwrap_or("no message").chars().take(500).map(|letter| if letter.is_control() { ' ' } else { letter }).collect()
+    let words = panic
+        .downcast_ref::<&str>()
+        .copied()
+        .or_else(|| panic.downcast_ref::<String>().map(String::as_str));
+    words
+        .unwrap_or("no message")
+        .chars()
+        .take(500)
+        .map(|letter| if letter.is_control() { ' ' } else { letter })
+        .collect()
 }
 
-/// A job begins its snapshot before its first command. The applier counts a command before it applies it.
+/// A job begins its snapshot before its first command. The applier counts a command before it
+/// applies it.
 fn describe_panic(before: LogIndex, entry: LogIndex, words: &str) -> String {
     if entry == before {
-        return format!("the snapshot up to entry {entry} panicked: {words}; start a corrected program on the same folder");
+        return format!(
+            "the snapshot up to entry {entry} panicked: {words}; start a corrected program on the \
+             same folder"
+        );
     }
     format!(
-        "the command of entry {entry} panicked: {words}; start a corrected program on the same folder, which loses nothing; \
-         as a last resort, `squallctl wal revive --before {entry}` begins a new cluster without this entry and all later ones"
+        "the command of entry {entry} panicked: {words}; start a corrected program on the same \
+         folder, which loses nothing; as a last resort, `squallctl wal revive --before {entry}` \
+         begins a new cluster without this entry and all later ones"
     )
 }

@@ -12,12 +12,16 @@ use crate::applier::StateMachine;
 use crate::process::{DiskError, DiskOp, DiskReply, Input, OpId};
 use crate::server::env::Env;
 
-/// Carries out the disk operations of one queue, one after the other. The server may stop it between two operations.
+/// Carries out the disk operations of one queue, one after the other. The server may stop it
+/// between two operations.
 ///
-/// The next operation begins before the node handles the previous result. So the disk already reads the next piece of a
-/// recovery meanwhile.
-pub(in crate::server) async fn run_disk<S, E>(shared: Arc<SharedNode<S, E>>, at: usize, (env, mut ops): DiskQueue<E>)
-where
+/// The next operation begins before the node handles the previous result. So the disk already reads
+/// the next piece of a recovery meanwhile.
+pub(in crate::server) async fn run_disk<S, E>(
+    shared: Arc<SharedNode<S, E>>,
+    at: usize,
+    (env, mut ops): DiskQueue<E>,
+) where
     S: StateMachine + Send + 'static,
     E: Env,
 {
@@ -46,7 +50,8 @@ where
         if result.is_err() {
             shared.check_snapshot_store();
         }
-        let is_stopped = poll_fn(|context| Poll::Ready(stops.as_mut().poll(context).is_ready())).await;
+        let is_stopped =
+            poll_fn(|context| Poll::Ready(stops.as_mut().poll(context).is_ready())).await;
         let looks_ahead = !is_stopped;
         mutant!(shared, SyncReportedEarly, looks_ahead = false);
         if looks_ahead && let Ok((next, what)) = ops.try_recv() {
@@ -60,7 +65,11 @@ where
 }
 
 async fn execute<E: Env>(env: &E, what: DiskOp) -> Result<DiskReply, DiskError> {
-    if crate::node::is_pause(&what) { Ok(DiskReply::Bytes(bytes::Bytes::new())) } else { env.disk(what).await }
+    if crate::node::is_pause(&what) {
+        Ok(DiskReply::Bytes(bytes::Bytes::new()))
+    } else {
+        env.disk(what).await
+    }
 }
 
 /// A disk operation in flight.

@@ -1,7 +1,9 @@
-//! Exports: snapshots in memory, for backups while an upgrade keeps a member from writing a snapshot.
+//! Exports: snapshots in memory, for backups while an upgrade keeps a member from writing a
+//! snapshot.
 //!
-//! No follower gets an export, and the folder stays readable for the older program. A client orders one by reading the snapshot of
-//! term 0 and the index that it needs. The response is `Busy` at first, and then the header. The export is read like a snapshot.
+//! No follower gets an export, and the folder stays readable for the older program. A client orders
+//! one by reading the snapshot of term 0 and the index that it needs. The response is `Busy` at
+//! first, and then the header. The export is read like a snapshot.
 //!
 //! Not here: the choice of the member (`handle/backup/source.rs`).
 
@@ -46,20 +48,29 @@ struct Export {
 
 impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
     /// Responds to a read of a snapshot, if it concerns an export.
-    pub(in crate::server) fn read_export(&self, last: LogId, offset: u64, len: u64) -> Option<Reply> {
+    pub(in crate::server) fn read_export(
+        &self,
+        last: LogId,
+        offset: u64,
+        len: u64,
+    ) -> Option<Reply> {
         let exports = &mut *lock(&self.profile.exports);
         if last.term == Term(0) && self.profile.gate.is_some() {
             return self.order_export(exports, last.index);
         }
         let export = exports.ready.iter_mut().find(|export| export.header.last == last)?;
         let total = export.bytes.len();
-        let [from, to] = [offset, offset.saturating_add(len)].map(|at| usize::try_from(at).map_or(total, |at| at.min(total)));
-        (export.read_at, export.readers) = (self.env.now(), export.readers.saturating_sub((to == total).into()));
+        let [from, to] = [offset, offset.saturating_add(len)]
+            .map(|at| usize::try_from(at).map_or(total, |at| at.min(total)));
+        (export.read_at, export.readers) =
+            (self.env.now(), export.readers.saturating_sub((to == total).into()));
         Some(Reply::SnapshotBytes(export.bytes.slice(from..to)))
     }
 
     fn order_export(&self, exports: &mut Exports, least: LogIndex) -> Option<Reply> {
-        if let Some(export) = exports.ready.iter_mut().find(|export| export.header.last.index >= least) {
+        if let Some(export) =
+            exports.ready.iter_mut().find(|export| export.header.last.index >= least)
+        {
             (export.read_at, export.readers) = (self.env.now(), export.readers + 1);
             return Some(Reply::SnapshotBytes(export.header.encode().into()));
         }
@@ -67,13 +78,17 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             return Some(Reply::Refused(Refused::NoSnapshot));
         }
 
-        // The last piece of a finished export may be lost and read again, so that one goes only for lack of room.
+        // The last piece of a finished export may be lost and read again, so that one goes only for
+        // lack of room.
         if exports.ready.len() == EXPORTS_MAX
             && let Some(finished) = exports.ready.iter().position(|export| export.readers == 0)
         {
             exports.ready.remove(finished);
         }
-        if !exports.is_in_flight && exports.ready.len() < EXPORTS_MAX && self.applied.index() >= least {
+        if !exports.is_in_flight
+            && exports.ready.len() < EXPORTS_MAX
+            && self.applied.index() >= least
+        {
             self.env.spawn(self.this.upgrade()?.keep_export());
             exports.is_in_flight = true;
         }
@@ -111,7 +126,8 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             if gate.prepare_export(applier.machine()) { Saving::begin(applier) } else { None }
         };
         let turn = self.turns.acquire().await;
-        let (index, saving) = self.read_applier(self.profile.gate.clone()?, begin).ok()?.await.ok()?;
+        let (index, saving) =
+            self.read_applier(self.profile.gate.clone()?, begin).ok()?.await.ok()?;
         drop(turn);
 
         let (mut saving, header) = (saving.ok()??, self.look(|node| node.header_at(index))?);
@@ -123,7 +139,12 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
                 put_record(&part, &mut bytes);
             }
             if !saving.has_failed() {
-                drop(send.send(Export { header, bytes: bytes.into(), read_at: LocalTime(0), readers: 0 }));
+                drop(send.send(Export {
+                    header,
+                    bytes: bytes.into(),
+                    read_at: LocalTime(0),
+                    readers: 0,
+                }));
             }
         });
         made.await.ok()

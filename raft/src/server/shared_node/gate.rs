@@ -1,7 +1,7 @@
 //! Keeps commands and snapshots out of a cluster while a member could not read them.
 //!
-//! The driver carries bytes. A [handle](crate::server::handle) knows their types, and tells the driver what it needs through a
-//! [`Gate`].
+//! The driver carries bytes. A [handle](crate::server::handle) knows their types, and tells the
+//! driver what it needs through a [`Gate`].
 //! Not here: how members learn each other's versions (`handle/survey`).
 
 use std::any::Any;
@@ -30,8 +30,11 @@ pub(in crate::server) enum Passage {
 /// Slow work that must be done before a snapshot is written.
 pub(in crate::server) type Check = Box<dyn FnOnce() + Send>;
 
-/// A handle's knowledge of commands, answers and snapshots. The defaults suit a state machine of bytes.
-pub(in crate::server) trait Gate: fmt::Debug + Send + Sync + RefUnwindSafe {
+/// A handle's knowledge of commands, answers and snapshots. The defaults suit a state machine of
+/// bytes.
+pub(in crate::server) trait Gate:
+    fmt::Debug + Send + Sync + RefUnwindSafe
+{
     fn for_command(&self, command: &[u8]) -> Passage;
 
     fn for_snapshot(&self) -> Passage {
@@ -41,12 +44,14 @@ pub(in crate::server) trait Gate: fmt::Debug + Send + Sync + RefUnwindSafe {
     /// Called when this member has written a snapshot.
     fn snapshot_taken(&self) {}
 
-    /// The version that a new member needs to read this member's data, if the first one is not enough.
+    /// The version that a new member needs to read this member's data, if the first one is not
+    /// enough.
     fn needed_version(&self) -> Option<u32> {
         None
     }
 
-    /// Makes the next view of the state machine one for an [export](super::exports). Returns false if it has none.
+    /// Makes the next view of the state machine one for an [export](super::exports). Returns false
+    /// if it has none.
     fn prepare_export(&self, _machine: &dyn Any) -> bool {
         false
     }

@@ -1,11 +1,14 @@
-//! The node behind a lock. A task with an input takes the lock, hands the input to the node, and carries out the effects.
+//! The node behind a lock. A task with an input takes the lock, hands the input to the node, and
+//! carries out the effects.
 //!
-//! There is no inbox. The task that read a message, finished a disk operation or saw a deadline pass takes the lock itself. So nothing
-//! queues in front of the node, and back-pressure is that of the stream. Only clients' requests queue while the lock is taken. The
-//! next task that gets the lock passes them on together ([`super::queues::waiting`]).
+//! There is no inbox. The task that read a message, finished a disk operation or saw a deadline
+//! pass takes the lock itself. So nothing queues in front of the node, and back-pressure is that of
+//! the stream. Only clients' requests queue while the lock is taken. The next task that gets the
+//! lock passes them on together ([`super::queues::waiting`]).
 //!
-//! All effects are carried out under the lock and in their order, and none of them waits. A message goes into a peer's
-//! lane, and an operation into the disk's queue. An answer goes into a place that was reserved before the request was accepted.
+//! All effects are carried out under the lock and in their order, and none of them waits. A message
+//! goes into a peer's lane, and an operation into the disk's queue. An answer goes into a place
+//! that was reserved before the request was accepted.
 //!
 //! Not here: the tasks. Read next: [`super::peers::peer`], [`super::requests::connection`].
 
@@ -49,7 +52,10 @@ use super::queues::progress::Progress;
 use super::queues::waiting::Waiting;
 use super::stats::Counters;
 use super::tap::Tap;
-use super::wire::codec::{KINDS_AT_FIRST, KINDS_WITH_CHANGES, KINDS_WITH_DETAILS, KINDS_WITH_GREETINGS, KINDS_WITH_WITNESSES};
+use super::wire::codec::{
+    KINDS_AT_FIRST, KINDS_WITH_CHANGES, KINDS_WITH_DETAILS, KINDS_WITH_GREETINGS,
+    KINDS_WITH_WITNESSES,
+};
 use crate::applier::StateMachine;
 use crate::core::audit::ensure;
 use crate::message::Body;
@@ -69,7 +75,8 @@ pub(super) struct SharedNode<S: StateMachine, E: Env> {
     pub(super) limits: Limits,
     /// The addresses in the settings.
     pub(super) peers: BTreeMap<NodeId, String>,
-    /// The addresses that members or an operator have told since the start. They come before those of the log.
+    /// The addresses that members or an operator have told since the start. They come before those
+    /// of the log.
     pub(super) heard_addresses: Mutex<BTreeMap<NodeId, String>>,
     pub(super) profile: Profile,
     /// False for a state machine that keeps its whole log by design.
@@ -83,14 +90,16 @@ pub(super) struct SharedNode<S: StateMachine, E: Env> {
     #[cfg(feature = "mutants")]
     pub(super) bug: Option<crate::mutants::Mutant>,
     pub(super) waiting: Waiting,
-    /// The state machine serves either commands or queries, and both in the order in which they ask.
+    /// The state machine serves either commands or queries, and both in the order in which they
+    /// ask.
     pub(super) turns: Arc<Semaphore>,
     /// The time that queries have taken since the last pause.
     pub(super) queried_ns: AtomicU64,
     /// The room for long answers.
     pub(super) room: Room,
     pub(super) state: Mutex<NodeState<S>>,
-    /// Notified when the state machine is back in the node, and when the last of the threads that waited for it has its look.
+    /// Notified when the state machine is back in the node, and when the last of the threads that
+    /// waited for it has its look.
     pub(super) back: Condvar,
     /// For the work of the state machine, which keeps the node until it ends.
     pub(super) this: Weak<Self>,
@@ -98,7 +107,8 @@ pub(super) struct SharedNode<S: StateMachine, E: Env> {
     /// The queue for snapshots, which may be the same.
     snapshots: mpsc::Sender<(OpId, DiskOp)>,
     alarm: Alarm,
-    /// Notified when the node has halted. Also notified after each input while it accepts no more requests.
+    /// Notified when the node has halted. Also notified after each input while it accepts no more
+    /// requests.
     changed: Notify,
     /// Notified when the log names other members, or other facts about them.
     pub(super) members_changed: Notify,
@@ -106,15 +116,16 @@ pub(super) struct SharedNode<S: StateMachine, E: Env> {
     pub(super) leaderless: Notify,
     /// Notified when the tasks of the disk must end, one for each queue and one for the log store.
     pub(super) disk_stops: [Notify; 3],
-    /// A channel that closes when the state machine is dropped. Fields are dropped in their order, so this must be the last.
+    /// A channel that closes when the state machine is dropped. Fields are dropped in their order,
+    /// so this must be the last.
     alive: (mpsc::Sender<()>, mpsc::Receiver<()>),
 }
 
 /// Disk operations, and the environment that carries them out.
 pub(super) type DiskQueue<E> = (E, mpsc::Receiver<(OpId, DiskOp)>);
 
-/// The most operations that a node has in flight beside its log: two writes of snapshots, a read for a follower, one for
-/// itself, and a write of an identity file.
+/// The most operations that a node has in flight beside its log: two writes of snapshots, a read
+/// for a follower, one for itself, and a write of an identity file.
 const SNAPSHOT_OPS: usize = 5;
 
 pub(super) struct NodeState<S: StateMachine> {
@@ -146,7 +157,11 @@ pub(super) struct NodeState<S: StateMachine> {
 impl<S: StateMachine> NodeState<S> {
     /// The time at which the node wants to be woken; the end of time if never.
     fn deadline_ns(&self) -> u64 {
-        if self.halted.is_some() { u64::MAX } else { self.node.deadline().map_or(u64::MAX, |deadline| deadline.0) }
+        if self.halted.is_some() {
+            u64::MAX
+        } else {
+            self.node.deadline().map_or(u64::MAX, |deadline| deadline.0)
+        }
     }
 }
 
@@ -182,7 +197,8 @@ pub(super) struct Parts<S: StateMachine, E: Env> {
 }
 
 impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
-    /// Boots the node. The first queue holds its first disk operations. The second one is for snapshots, if the environment has two.
+    /// Boots the node. The first queue holds its first disk operations. The second one is for
+    /// snapshots, if the environment has two.
     pub(super) fn boot(parts: Parts<S, E>) -> (Arc<Self>, Vec<DiskQueue<E>>) {
         let Parts { env, limits, peers, profile, config, boot, tap } = parts;
         let (disk, queue) = mpsc::channel(limits.disk_ops_max.saturating_add(SNAPSHOT_OPS));
@@ -263,8 +279,8 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         (shared, queues)
     }
 
-    /// The node, for as long as the guard lives. A panic under the lock may have left the node between two states. No
-    /// code is made for such a state, so the node counts as halted.
+    /// The node, for as long as the guard lives. A panic under the lock may have left the node
+    /// between two states. No code is made for such a state, so the node counts as halted.
     pub(super) fn state(&self) -> MutexGuard<'_, NodeState<S>> {
         self.state.lock().unwrap_or_else(|poisoned| {
             let mut state = poisoned.into_inner();
@@ -281,7 +297,8 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
 
     /// Hands the node an input.
     pub(super) fn handle(&self, input: Input<Node<S>>) {
-        // Declared before the lock, so that it is dropped after it. A task that waits for the node's end then finds it halted.
+        // Declared before the lock, so that it is dropped after it. A task that waits for the
+        // node's end then finds it halted.
         let _told = self.report_panic();
         let state = &mut *self.state();
         if state.halted.is_some() {
@@ -294,8 +311,11 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         let now = self.env.now();
         state.tap.input(now, &input);
         // Quick commands are applied in this call. The lock's poison halts the node.
-        if let Err(panic) = catch_unwind(AssertUnwindSafe(|| state.node.handle(now, input, &mut state.effects))) {
-            state.last_words = Some(format!("at entry {}: {}", state.node.applied(), words_of(&*panic)));
+        if let Err(panic) =
+            catch_unwind(AssertUnwindSafe(|| state.node.handle(now, input, &mut state.effects)))
+        {
+            state.last_words =
+                Some(format!("at entry {}: {}", state.node.applied(), words_of(&*panic)));
             resume_unwind(panic);
         }
         self.carry_out(now, state);
@@ -328,18 +348,29 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         self.state().tap.silence_of_client(now, silent_ns);
     }
 
-    /// Checks that a task attends to all work that is due, and that counts are right. This holds only while no task can run.
+    /// Checks that a task attends to all work that is due, and that counts are right. This holds
+    /// only while no task can run.
     pub(super) fn audit(&self) -> Result<(), String> {
         let (state, accepted) = (self.state(), self.waiting.len());
-        ensure!(accepted == 0, "found {accepted} requests that were read, and no task that serves them");
+        ensure!(
+            accepted == 0,
+            "found {accepted} requests that were read, and no task that serves them"
+        );
         let is_idle = !state.applies && state.halted.is_none();
         ensure!(
             !is_idle || state.node.commands_waiting().is_none(),
             "found commands that are due, and no task that applies them"
         );
-        ensure!(!is_idle || self.turns.available_permits() == 1, "found a task that keeps the state machine while it waits");
-        let (alarm_ns, deadline_ns) = (self.alarm.set_for_ns.load(Ordering::Acquire), state.deadline_ns());
-        ensure!(alarm_ns <= deadline_ns, "found the alarm set for {alarm_ns} ns, and the node's deadline at {deadline_ns} ns");
+        ensure!(
+            !is_idle || self.turns.available_permits() == 1,
+            "found a task that keeps the state machine while it waits"
+        );
+        let (alarm_ns, deadline_ns) =
+            (self.alarm.set_for_ns.load(Ordering::Acquire), state.deadline_ns());
+        ensure!(
+            alarm_ns <= deadline_ns,
+            "found the alarm set for {alarm_ns} ns, and the node's deadline at {deadline_ns} ns"
+        );
         state.lanes.values().try_for_each(|lanes| lanes.audit())
     }
 
@@ -362,7 +393,8 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
     pub(super) fn carry_out(&self, now: LocalTime, state: &mut NodeState<S>) {
         let mut effects = std::mem::take(&mut state.effects);
         if state.node.machine_failure().is_some() {
-            // The effects may answer the command that has failed, or remove the snapshot that could not be read.
+            // The effects may answer the command that has failed, or remove the snapshot that could
+            // not be read.
             if state.halted.is_none() {
                 self.halt(state, HaltReason::Machine);
             }
@@ -383,9 +415,17 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
                     }
                 }
                 Effect::Disk { op, what } => {
-                    let queue = if state.node.is_of_snapshot(op) { &self.snapshots } else { &self.disk };
-                    let begins_draft = matches!(&what, DiskOp::Create { file } if parse_draft(file).is_some());
-                    if let Some(check) = self.profile.gate.as_ref().filter(|_| begins_draft).and_then(|gate| gate.take_check()) {
+                    let queue =
+                        if state.node.is_of_snapshot(op) { &self.snapshots } else { &self.disk };
+                    let begins_draft =
+                        matches!(&what, DiskOp::Create { file } if parse_draft(file).is_some());
+                    if let Some(check) = self
+                        .profile
+                        .gate
+                        .as_ref()
+                        .filter(|_| begins_draft)
+                        .and_then(|gate| gate.take_check())
+                    {
                         self.queue_after(check, queue.clone(), (op, what));
                         continue;
                     }
@@ -417,10 +457,15 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
                 Effect::Observe(observation) => {
                     match observation {
                         Observation::MembersChanged { .. } => state.members_since = None,
-                        Observation::Recovered { .. } => report::log_damage(self.me, state.node.core()),
+                        Observation::Recovered { .. } => {
+                            report::log_damage(self.me, state.node.core())
+                        }
                         // With streams, no file ever ends the problem.
                         Observation::StatePersisted { .. }
-                            if state.node.applier().is_some_and(|it| it.machine().streams_snapshots()) =>
+                            if state
+                                .node
+                                .applier()
+                                .is_some_and(|it| it.machine().streams_snapshots()) =>
                         {
                             self.note_snapshot(&observation)
                         }
@@ -435,7 +480,8 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
                     report::log_observation(self.me, &observation);
                 }
                 Effect::Halt { .. } => {
-                    let reason = state.node.halt_reason.expect("a node keeps the reason of its halt");
+                    let reason =
+                        state.node.halt_reason.expect("a node keeps the reason of its halt");
                     self.halt(state, reason);
                     break;
                 }
@@ -469,14 +515,20 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             self.profile.gate.iter().for_each(|gate| gate.doubt_members());
             report::log_members(self.me, since.0, core.membership());
         }
-        if std::mem::replace(&mut state.is_removed, core.is_removed()) != state.is_removed && state.is_removed {
+        if std::mem::replace(&mut state.is_removed, core.is_removed()) != state.is_removed
+            && state.is_removed
+        {
             report::log_removal(self.me, since.0);
         }
         match state.leadership.look(now, core.hard_state().term, core.leader()) {
             None => {}
             Some(News::Leads { leader, term, after_ns }) => {
                 let after = Span(after_ns);
-                tracing::info!(target: "squall", node = self.me.0, "node {leader} leads term {term}, after {after} without a leader");
+                tracing::info!(
+                    target: "squall",
+                    node = self.me.0,
+                    "node {leader} leads term {term}, after {after} without a leader"
+                );
             }
             Some(News::Leaderless) => self.leaderless.notify_one(),
         }
@@ -508,8 +560,13 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
 
     pub(super) fn describe(&self, state: &NodeState<S>, reason: HaltReason) -> Halted {
         let AboutDisk { folder, failure } = self.env.about_disk();
-        let machine = state.node.machine_failure().map(str::to_owned).or_else(|| state.last_words.clone());
-        let store = state.node.log_store_failure().map(str::to_owned).or_else(|| self.env.snapshot_store_failure());
+        let machine =
+            state.node.machine_failure().map(str::to_owned).or_else(|| state.last_words.clone());
+        let store = state
+            .node
+            .log_store_failure()
+            .map(str::to_owned)
+            .or_else(|| self.env.snapshot_store_failure());
         let has_handle = self.profile.machine.is_some();
         let (error, failed_writes) = (state.node.store_error().cloned(), state.node.failed_writes);
         let too_new = self.profile.gate.as_ref().and_then(|gate| gate.too_new());
@@ -534,12 +591,14 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         }
     }
 
-    /// Wakes the node at its deadlines, for ever. A deadline that moves to a later time, as most do, wakes no task.
+    /// Wakes the node at its deadlines, for ever. A deadline that moves to a later time, as most
+    /// do, wakes no task.
     pub(super) async fn keep_time(self: Arc<Self>) {
         loop {
             let deadline_ns = {
                 let state = self.state();
-                // Written under the lock. A task that later sets an earlier deadline sees this value and notifies us.
+                // Written under the lock. A task that later sets an earlier deadline sees this
+                // value and notifies us.
                 self.alarm.set_for_ns.store(state.deadline_ns(), Ordering::Release);
                 state.deadline_ns()
             };

@@ -49,7 +49,8 @@ pub(in crate::server) struct Profile {
     pub trailing_bytes: Option<u64>,
 }
 
-/// The queue of reads for backups. They take turns, so that a backup on a fast link starves no other one.
+/// The queue of reads for backups. They take turns, so that a backup on a fast link starves no
+/// other one.
 pub(in crate::server) struct BackupReads {
     pub places: Arc<Semaphore>,
     pub turn: Semaphore,

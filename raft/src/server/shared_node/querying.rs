@@ -1,7 +1,8 @@
 //! Answers to queries, which take turns with commands at the state machine.
 //!
-//! Consensus has to wait while the node answers. So the node's lock is held for one answer at a time, and slow queries pause now and
-//! then. Not here: the way of an answer to its client ([`crate::server::queues::answers`]), the commands ([`super::applying`]).
+//! Consensus has to wait while the node answers. So the node's lock is held for one answer at a
+//! time, and slow queries pause now and then. Not here: the way of an answer to its client
+//! ([`crate::server::queues::answers`]), the commands ([`super::applying`]).
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::Ordering;
@@ -28,19 +29,23 @@ const QUERIES_PER_TRIP: usize = 64;
 /// The queries of all clients together may take so long without a pause.
 const QUERIES_NS: u64 = 10_000_000;
 
-/// The time after which a client's turn ends. Commands and pings wait for it. A short turn would starve queries between slow commands.
+/// The time after which a client's turn ends. Commands and pings wait for it. A short turn would
+/// starve queries between slow commands.
 const TURN_NS: u64 = 100_000_000;
 
-/// The pause. A mere yield is not enough: the node's lock is not fair, and a busy runtime seldom checks its timers.
+/// The pause. A mere yield is not enough: the node's lock is not fair, and a busy runtime seldom
+/// checks its timers.
 const PAUSE_NS: u64 = 100_000;
 
 impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
-    /// Waits until the state machine can answer queries, and keeps it from applying commands meanwhile.
+    /// Waits until the state machine can answer queries, and keeps it from applying commands
+    /// meanwhile.
     pub(in crate::server) async fn turn(&self) -> Option<SemaphorePermit<'_>> {
         self.turns.acquire().await.ok()
     }
 
-    /// Sends the node a request from within this process. A query comes back when it may be answered.
+    /// Sends the node a request from within this process. A query comes back when it may be
+    /// answered.
     async fn ask(&self, request: Request) -> Answer {
         let (caller, answer) = oneshot::channel();
         self.request(request, ReplyTo::Caller(caller));
@@ -58,18 +63,28 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         }
     }
 
-    /// The next answers for one client, as many as are handed to its stream at once. Only the last one may be long. Queries are
-    /// answered during a turn. Without one, the batch ends before the first query.
-    pub(in crate::server) async fn answer(&self, due: &mut Due, turn: Option<SemaphorePermit<'_>>) -> Vec<Ready> {
-        let until = if turn.is_some() { self.env.now().plus_ns(TURN_NS) } else { LocalTime(u64::MAX) };
+    /// The next answers for one client, as many as are handed to its stream at once. Only the last
+    /// one may be long. Queries are answered during a turn. Without one, the batch ends before the
+    /// first query.
+    pub(in crate::server) async fn answer(
+        &self,
+        due: &mut Due,
+        turn: Option<SemaphorePermit<'_>>,
+    ) -> Vec<Ready> {
+        let until =
+            if turn.is_some() { self.env.now().plus_ns(TURN_NS) } else { LocalTime(u64::MAX) };
         let (mut batch, mut bytes) = (Vec::<Ready>::new(), 0);
-        while bytes < self.limits.write_bytes && (batch.is_empty() || turn.is_none() || self.env.now() < until) {
+        while bytes < self.limits.write_bytes
+            && (batch.is_empty() || turn.is_none() || self.env.now() < until)
+        {
             let before = batch.len();
             if let Some(ready) = due.take_reply() {
                 batch.push(ready);
             } else if let Some(turn) = &turn {
-                let queries = due.queries(if self.profile.has_slow_queries { QUERIES_PER_TRIP } else { 1 });
-                let replies = self.answer_some(turn, queries, self.limits.write_bytes - bytes, until).await;
+                let queries =
+                    due.queries(if self.profile.has_slow_queries { QUERIES_PER_TRIP } else { 1 });
+                let replies =
+                    self.answer_some(turn, queries, self.limits.write_bytes - bytes, until).await;
                 batch.extend(replies.into_iter().filter_map(|reply| due.take_query(reply)));
             }
             if batch.len() == before {
@@ -81,13 +96,18 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
     }
 
     /// Answers a query that the node has released for an answer.
-    pub(in crate::server) async fn answer_one(&self, turn: &SemaphorePermit<'_>, to: RequestId, query: &Bytes) -> Reply {
+    pub(in crate::server) async fn answer_one(
+        &self,
+        turn: &SemaphorePermit<'_>,
+        to: RequestId,
+        query: &Bytes,
+    ) -> Reply {
         let replies = self.answer_some(turn, vec![(to, query.clone())], 0, LocalTime(0)).await;
         replies.into_iter().next().unwrap_or(Reply::Unknown)
     }
 
-    /// Answers the first query, and further ones until the answers fill `room_bytes` or the time is over. Slow queries travel to the
-    /// thread of the state machine together.
+    /// Answers the first query, and further ones until the answers fill `room_bytes` or the time is
+    /// over. Slow queries travel to the thread of the state machine together.
     async fn answer_some(
         &self,
         turn: &SemaphorePermit<'_>,
@@ -98,14 +118,18 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         let Some((to, first)) = queries.first().cloned() else { return Vec::new() };
         let tickets = Vec::from_iter(queries.iter().map(|(ticket, _)| *ticket));
         let trip = Trip { queries, room_bytes, until, env: self.env.clone() };
-        let Some(Ok(read)) =
-            self.profile.has_slow_queries.then(|| self.read_in_background(trip, |machine, trip| trip.run(machine)))
+        let Some(Ok(read)) = self
+            .profile
+            .has_slow_queries
+            .then(|| self.read_in_background(trip, |machine, trip| trip.run(machine)))
         else {
             return vec![self.answer_here(turn, to, &first).await];
         };
         let replies = match read.await {
             Ok((applied, Ok(outputs))) if self.halted().is_none() => {
-                let reply = |output: Result<Bytes, String>| match output.or_else(|why| self.no_answer(&why).ok_or(())) {
+                let reply = |output: Result<Bytes, String>| match output
+                    .or_else(|why| self.no_answer(&why).ok_or(()))
+                {
                     Ok(output) => Reply::Answered { applied, output },
                     Err(()) => Reply::Refused(Refused::Unreadable),
                 };
@@ -124,9 +148,14 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         self.profile.gate.as_ref()?.no_answer(&format!("the query panicked: {panic}"))
     }
 
-    /// Answers a query under the node's lock. The turn lasts through a pause. Otherwise another client's query would fill the pause,
-    /// or a slow command would come between any two queries.
-    async fn answer_here(&self, _turn: &SemaphorePermit<'_>, to: RequestId, query: &Bytes) -> Reply {
+    /// Answers a query under the node's lock. The turn lasts through a pause. Otherwise another
+    /// client's query would fill the pause, or a slow command would come between any two queries.
+    async fn answer_here(
+        &self,
+        _turn: &SemaphorePermit<'_>,
+        to: RequestId,
+        query: &Bytes,
+    ) -> Reply {
         if self.queried_ns.load(Ordering::Relaxed) >= QUERIES_NS {
             self.queried_ns.store(0, Ordering::Relaxed);
             self.env.pause_until(self.env.now().plus_ns(PAUSE_NS)).await;
@@ -165,7 +194,8 @@ impl<E: Env> Trip<E> {
     fn run(mut self, machine: &impl StateMachine) -> Vec<Result<Bytes, String>> {
         let mut outputs = Vec::with_capacity(self.queries.len());
         for (_, query) in &self.queries {
-            let output = catch_unwind(AssertUnwindSafe(|| machine.query(query))).map_err(|panic| words_of(&*panic));
+            let output = catch_unwind(AssertUnwindSafe(|| machine.query(query)))
+                .map_err(|panic| words_of(&*panic));
             let bytes = output.as_ref().map_or(usize::MAX, |output| FRAME_BYTES + output.len());
             self.room_bytes = self.room_bytes.saturating_sub(bytes);
             outputs.push(output);

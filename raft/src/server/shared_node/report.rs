@@ -1,10 +1,12 @@
-//! Log lines for operators: the present leader, the reason for a missing one, unreachable members, and why a node has halted.
+//! Log lines for operators: the present leader, the reason for a missing one, unreachable members,
+//! and why a node has halted.
 //!
-//! Lines go to `tracing` with the target `squall`. The level `error` is for problems that need a person, and `warn` for those that
-//! keep the cluster from serving. The level `info` is for membership changes that serve. So `RUST_LOG=info` is quiet while all is
-//! well.
+//! Lines go to `tracing` with the target `squall`. The level `error` is for problems that need a
+//! person, and `warn` for those that keep the cluster from serving. The level `info` is for
+//! membership changes that serve. So `RUST_LOG=info` is quiet while all is well.
 //!
-//! Not here: single observations, for developers ([`crate::server::tap::Tracing`]); counters ([`crate::server::stats`]).
+//! Not here: single observations, for developers ([`crate::server::tap::Tracing`]); counters
+//! ([`crate::server::stats`]).
 
 use std::fmt;
 
@@ -16,7 +18,8 @@ use crate::server::connecting::dialling::Trouble;
 use crate::status::Member;
 use crate::types::{LocalTime, LogIndex, NodeId, Term};
 
-/// The time without a leader before a warning, in longest election timeouts. Most elections need one or two.
+/// The time without a leader before a warning, in longest election timeouts. Most elections need
+/// one or two.
 const WAIT_TIMEOUTS: u64 = 5;
 
 /// Tracks the leader, as one node sees it.
@@ -55,9 +58,15 @@ impl Leadership {
         if self.leads.is_none() { Some(self.lost_at) } else { None }
     }
 
-    /// Compares the node's present leader with the last one. Cheap if nothing has changed, because it is called after each input.
+    /// Compares the node's present leader with the last one. Cheap if nothing has changed, because
+    /// it is called after each input.
     #[inline]
-    pub(in crate::server) fn look(&mut self, now: LocalTime, term: Term, leader: Option<NodeId>) -> Option<News> {
+    pub(in crate::server) fn look(
+        &mut self,
+        now: LocalTime,
+        term: Term,
+        leader: Option<NodeId>,
+    ) -> Option<News> {
         match (self.leads, leader) {
             (Some(known), Some(leader)) if known == (term, leader) => None,
             (None, None) if now < self.lost_at.plus_ns(self.told_after_ns) => None,
@@ -86,8 +95,8 @@ impl Leadership {
 pub(in crate::server) struct Outage {
     since: LocalTime,
     attempts: u32,
-    /// The number of failed attempts before a warning. Members that start together reach each other at the second or
-    /// third attempt.
+    /// The number of failed attempts before a warning. Members that start together reach each other
+    /// at the second or third attempt.
     told_after: u32,
 }
 
@@ -100,7 +109,9 @@ impl Outage {
     pub(in crate::server) fn failed(&mut self, (node, peer): (NodeId, NodeId), trouble: &Trouble) {
         self.attempts = self.attempts.saturating_add(1);
         if self.attempts == self.told_after {
-            tracing::warn!(target: "squall", node = node.0, "node {peer} cannot be reached: {trouble}");
+            tracing::warn!(
+                target: "squall", node = node.0, "node {peer} cannot be reached: {trouble}"
+            );
         }
     }
 
@@ -108,7 +119,11 @@ impl Outage {
     pub(in crate::server) fn ended(&self, (node, peer): (NodeId, NodeId), now: LocalTime) {
         if self.attempts >= self.told_after {
             let (attempts, span) = (self.attempts, Span(now.0.saturating_sub(self.since.0)));
-            tracing::info!(target: "squall", node = node.0, "node {peer} is reached again, after {span} and {attempts} attempts");
+            tracing::info!(
+                target: "squall",
+                node = node.0,
+                "node {peer} is reached again, after {span} and {attempts} attempts"
+            );
         }
     }
 }
@@ -117,9 +132,15 @@ impl Outage {
 pub(in crate::server) fn log_observation(node: NodeId, observation: &Observation) {
     let node = node.0;
     match observation.audience() {
-        Audience::Operators(text) => tracing::info!(target: "squall", node, node_says = %observation, "{text}"),
-        Audience::Warned(text) => tracing::warn!(target: "squall", node, node_says = %observation, "{text}"),
-        Audience::Alarmed(text) => tracing::error!(target: "squall", node, node_says = %observation, "{text}"),
+        Audience::Operators(text) => {
+            tracing::info!(target: "squall", node, node_says = %observation, "{text}")
+        }
+        Audience::Warned(text) => {
+            tracing::warn!(target: "squall", node, node_says = %observation, "{text}")
+        }
+        Audience::Alarmed(text) => {
+            tracing::error!(target: "squall", node, node_says = %observation, "{text}")
+        }
         Audience::Requests | Audience::Developers => {}
     }
 }
@@ -137,9 +158,15 @@ pub(super) fn log_damage(node: NodeId, core: Option<&Core>) {
 pub(super) fn log_transfer((node, peer): (NodeId, NodeId), part: &SnapshotPart) {
     let (node, last, bytes) = (node.0, part.last, part.file_bytes);
     if part.offset == 0 {
-        tracing::info!(target: "squall", node, "begins to send node {peer} the snapshot up to {last}, {bytes} bytes");
+        tracing::info!(
+            target: "squall",
+            node,
+            "begins to send node {peer} the snapshot up to {last}, {bytes} bytes"
+        );
     } else if part.end() == bytes && !part.bytes.is_empty() {
-        tracing::info!(target: "squall", node, "sends node {peer} the last part of the snapshot up to {last}");
+        tracing::info!(
+            target: "squall", node, "sends node {peer} the last part of the snapshot up to {last}"
+        );
     }
 }
 
@@ -147,22 +174,30 @@ pub(super) fn log_transfer((node, peer): (NodeId, NodeId), part: &SnapshotPart) 
 #[cold]
 pub(super) fn log_members(node: NodeId, since: LogIndex, members: &Configuration) {
     let list = || Vec::from_iter(Member::all_of(members).iter().map(Member::to_string)).join(", ");
-    tracing::info!(target: "squall", node = node.0, "the members from entry {since} on: {}", list());
+    tracing::info!(
+        target: "squall", node = node.0, "the members from entry {since} on: {}", list()
+    );
 }
 
 /// Logs that a node knows of its removal.
 #[cold]
 pub(in crate::server) fn log_removal(node: NodeId, since: LogIndex) {
-    tracing::warn!(target: "squall", node = node.0, "node {node} was removed from the cluster: it is no member from entry {since} on, and can be shut down");
+    tracing::warn!(target: "squall", node = node.0, "node {node} was removed from the cluster: it \
+                                                     is no member from entry {since} on, and can \
+                                                     be shut down");
 }
 
 /// Logs that the address of a member in the log does not lead to that member.
-pub(in crate::server) fn log_wrong_address((node, peer): (NodeId, NodeId), address: &str, trouble: &Trouble) {
+pub(in crate::server) fn log_wrong_address(
+    (node, peer): (NodeId, NodeId),
+    address: &str,
+    trouble: &Trouble,
+) {
     tracing::warn!(
         target: "squall",
         node = node.0,
-        "the log names {address} as the address of node {peer}, which is not there: {trouble}; move the node, \
-         or correct its `advertise` (without a handle: send `Change::at`)"
+        "the log names {address} as the address of node {peer}, which is not there: {trouble}; \
+         move the node, or correct its `advertise` (without a handle: send `Change::at`)"
     );
 }
 
@@ -186,9 +221,12 @@ mod tests {
     #[test]
     fn each_leader_is_told_once_and_its_absence_while_it_lasts() {
         let mut leadership = Leadership::new(LocalTime(0), 300 * MS);
-        let mut look = |ms: u64, term, leader: Option<u64>| leadership.look(LocalTime(ms * MS), Term(term), leader.map(NodeId));
-        let leads =
-            |leader, term, after_ms| Some(News::Leads { leader: NodeId(leader), term: Term(term), after_ns: after_ms * MS });
+        let mut look = |ms: u64, term, leader: Option<u64>| {
+            leadership.look(LocalTime(ms * MS), Term(term), leader.map(NodeId))
+        };
+        let leads = |leader, term, after_ms| {
+            Some(News::Leads { leader: NodeId(leader), term: Term(term), after_ns: after_ms * MS })
+        };
         assert_eq!(look(1_499, 1, None), None);
         assert_eq!(look(1_500, 1, None), Some(News::Leaderless));
         assert_eq!(look(2_999, 2, None), None);

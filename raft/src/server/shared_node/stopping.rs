@@ -1,4 +1,5 @@
-//! The node's side of a shutdown: it refuses requests, answers the open ones, and transfers leadership.
+//! The node's side of a shutdown: it refuses requests, answers the open ones, and transfers
+//! leadership.
 //!
 //! Not here: the order of these steps ([`Server::shutdown`](crate::Server::shutdown)).
 
@@ -11,7 +12,8 @@ use crate::process::{Input, RequestId};
 use crate::server::env::Env;
 
 impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
-    /// Marks the node as halted because the server has ended. Tasks that are about to hand it an input then do nothing.
+    /// Marks the node as halted because the server has ended. Tasks that are about to hand it an
+    /// input then do nothing.
     pub(in crate::server) fn end(&self) {
         self.state().halted.get_or_insert(HaltReason::Ended);
     }
@@ -35,7 +37,12 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
     /// Transfers leadership, if the node has it, and waits for the end of that.
     pub(in crate::server) async fn hand_over(&self, within_ns: u64) {
         // `None` if the node does not lead.
-        let is_transferring = |state: &NodeState<S>| match state.node.core().filter(|_| state.halted.is_none())?.role() {
+        let is_transferring = |state: &NodeState<S>| match state
+            .node
+            .core()
+            .filter(|_| state.halted.is_none())?
+            .role()
+        {
             Role::Leader(leader) => Some(leader.handover.is_some()),
             Role::Follower(_) | Role::PreCandidate(_) | Role::Candidate(_) => None,
         };
@@ -45,7 +52,10 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             if is_transferring(state).is_some() {
                 state.next_request += 1;
                 let request = Request::HandOver { to: None, within_ns };
-                self.step_locked(Input::Request { id: RequestId(state.next_request), request }, state);
+                self.step_locked(
+                    Input::Request { id: RequestId(state.next_request), request },
+                    state,
+                );
             }
         }
         self.until(|state| is_transferring(state) != Some(true)).await;
@@ -61,7 +71,8 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         self.state().applies
     }
 
-    /// Waits until the last owner has dropped the node and its state machine. That may be the thread that applies commands.
+    /// Waits until the last owner has dropped the node and its state machine. That may be the
+    /// thread that applies commands.
     pub(in crate::server) fn until_dropped(&self) -> impl Future<Output = ()> + use<S, E> {
         let alive = self.alive.0.clone();
         async move { alive.closed().await }

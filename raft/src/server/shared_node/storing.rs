@@ -1,4 +1,5 @@
-//! The task that runs a node's operations on a user's log store, and the halt after a user's store has failed.
+//! The task that runs a node's operations on a user's log store, and the halt after a user's store
+//! has failed.
 //!
 //! Not here: the thread on which a store works ([`crate::server::native::disk_thread`]).
 
@@ -17,8 +18,12 @@ use crate::store::log_store::LogOp;
 const LOG_OPS: usize = 2;
 
 impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
-    /// Runs the operations of the log store, one after the other. The server may stop it between two of them.
-    pub(in crate::server) async fn run_log_store(self: Arc<Self>, mut ops: mpsc::Receiver<(OpId, LogOp)>) {
+    /// Runs the operations of the log store, one after the other. The server may stop it between
+    /// two of them.
+    pub(in crate::server) async fn run_log_store(
+        self: Arc<Self>,
+        mut ops: mpsc::Receiver<(OpId, LogOp)>,
+    ) {
         let mut stops = std::pin::pin!(self.disk_stops[2].notified());
         loop {
             let next = tokio::select! {

@@ -1,7 +1,8 @@
 //! The built-in log as the [`Storage`] of a [`RawNode`](crate::compat::ready::RawNode).
 //!
-//! Two files are stored beside the segments: `settings` and `snapshot`. Each is replaced as a whole. The log begins before the
-//! settings are written, so settings without a log prove that it was lost.
+//! Two files are stored beside the segments: `settings` and `snapshot`. Each is replaced as a
+//! whole. The log begins before the settings are written, so settings without a log prove that it
+//! was lost.
 
 use std::io::{self, ErrorKind};
 use std::path::Path;
@@ -27,10 +28,11 @@ const NEXT: &str = "next";
 /// The most bytes of a snapshot's state in one record.
 const RECORD_BYTES: usize = 1 << 20;
 
-/// A durable [`Storage`] in a folder, on the log that a server uses. Calls block until the disk is done.
+/// A durable [`Storage`] in a folder, on the log that a server uses. Calls block until the disk is
+/// done.
 ///
-/// Queries are answered from memory, where the payloads are shared with the node. After a failed or refused change, all calls fail
-/// until the folder is opened again.
+/// Queries are answered from memory, where the payloads are shared with the node. After a failed or
+/// refused change, all calls fail until the folder is opened again.
 #[derive(Debug)]
 pub struct FileLog(Option<Open>);
 
@@ -52,7 +54,9 @@ impl FileLog {
         let path = path.as_ref();
         let Folder { boot, files } = Folder::open(path).map_err(io::Error::other)?;
         let mut open = Open { files, boot, wal: None, content: MemStorage::default() };
-        open.load().map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", path.display())))?;
+        open.load().map_err(|error| {
+            io::Error::new(error.kind(), format!("{}: {error}", path.display()))
+        })?;
         Ok(Self(Some(open)))
     }
 
@@ -96,8 +100,11 @@ impl Storage for FileLog {
             open.content.save_start(start)?;
             if open.wal.is_none() {
                 let found = open.boot_wal(&Config { initialize: true, ..start.config.clone() })?;
-                if found.hard_state != HardState::default() || found.log.last().index > LogIndex(0) {
-                    return Err(invalid(format!("found a log without the file `{SETTINGS}`, expected both or neither")));
+                if found.hard_state != HardState::default() || found.log.last().index > LogIndex(0)
+                {
+                    return Err(invalid(format!(
+                        "found a log without the file `{SETTINGS}`, expected both or neither"
+                    )));
                 }
             }
             open.replace(SETTINGS, [start.encode()].into_iter())
@@ -117,11 +124,14 @@ impl Storage for FileLog {
             // A frame has a limit, and the log does not split a value.
             let mut bytes = 0;
             let ends_batch = |entry: &Entry| {
-                bytes = if bytes >= BATCH_BYTES { 0 } else { bytes } + entry.payload.len_bytes() + 64;
+                bytes =
+                    if bytes >= BATCH_BYTES { 0 } else { bytes } + entry.payload.len_bytes() + 64;
                 bytes >= BATCH_BYTES
             };
             let mut batches = entries.split_inclusive(ends_batch);
-            batches.try_for_each(|batch| open.write(|wal, id| wal.persist(id, Persist::Append(batch.into()))))
+            batches.try_for_each(|batch| {
+                open.write(|wal, id| wal.persist(id, Persist::Append(batch.into())))
+            })
         })
     }
 
@@ -138,9 +148,12 @@ impl Storage for FileLog {
             open.content.save_snapshot(snapshot)?;
             let cluster = open.content.initial_state()?.0.ok_or_else(not_started)?.config.cluster;
             let Snapshot { last, hash, members, state } = snapshot;
-            let header = SnapshotHeader { cluster, last: *last, hash: *hash, members: members.clone() }.encode();
+            let header =
+                SnapshotHeader { cluster, last: *last, hash: *hash, members: members.clone() }
+                    .encode();
             // An empty record marks the end.
-            let contents = [&header[..]].into_iter().chain(state.chunks(RECORD_BYTES)).chain([&[][..]]);
+            let contents =
+                [&header[..]].into_iter().chain(state.chunks(RECORD_BYTES)).chain([&[][..]]);
             let record = |content| {
                 let mut record = Vec::new();
                 put_record(content, &mut record);
@@ -167,14 +180,23 @@ impl Storage for FileLog {
 impl Open {
     fn load(&mut self) -> io::Result<()> {
         let Some(settings) = self.read(SETTINGS)? else { return Ok(()) };
-        let start = Start::decode(&settings).map_err(|error| invalid(format!("{SETTINGS}: {error}")))?;
+        let start =
+            Start::decode(&settings).map_err(|error| invalid(format!("{SETTINGS}: {error}")))?;
         let found = self.boot_wal(&Config { initialize: false, ..start.config.clone() })?;
-        let entries = found.whole_entries().map_err(|id| invalid(format!("found entry {id} damaged, expected it intact")))?;
+        let entries = found
+            .whole_entries()
+            .map_err(|id| invalid(format!("found entry {id} damaged, expected it intact")))?;
         self.content.save_start(&start)?;
         self.content.save_state(found.hard_state)?;
         if let Some(file) = self.read(SNAPSHOT)? {
-            let damaged = || invalid(format!("{SNAPSHOT}: found a damaged file or one of another cluster, expected this node's"));
-            self.content.save_snapshot(&decode_snapshot(file, &start.config).ok_or_else(damaged)?)?;
+            let damaged = || {
+                invalid(format!(
+                    "{SNAPSHOT}: found a damaged file or one of another cluster, expected this \
+                     node's"
+                ))
+            };
+            self.content
+                .save_snapshot(&decode_snapshot(file, &start.config).ok_or_else(damaged)?)?;
         }
         self.content.compact(found.purged)?;
         self.content.save_entries(&entries)
@@ -190,7 +212,11 @@ impl Open {
     }
 
     fn write(&mut self, what: impl FnOnce(&mut Wal, IoId)) -> io::Result<()> {
-        let written = self.wal.as_mut().ok_or_else(not_started)?.write(&mut |op| self.files.execute(op), what);
+        let written = self
+            .wal
+            .as_mut()
+            .ok_or_else(not_started)?
+            .write(&mut |op| self.files.execute(op), what);
         written.map_err(|error| self.explain(error))
     }
 
@@ -212,10 +238,15 @@ impl Open {
             end += bytes.len() as u64;
             DiskOp::Write { file: NEXT.into(), offset: end - bytes.len() as u64, bytes }
         });
-        let last = [DiskOp::Sync { file: NEXT.into() }, DiskOp::Rename { from: NEXT.into(), to: name.into() }, DiskOp::SyncDir];
+        let last = [
+            DiskOp::Sync { file: NEXT.into() },
+            DiskOp::Rename { from: NEXT.into(), to: name.into() },
+            DiskOp::SyncDir,
+        ];
         let mut ops = [DiskOp::Create { file: NEXT.into() }].into_iter().chain(writes).chain(last);
         let replaced = ops.try_for_each(|op| self.files.execute(&op).map(drop));
-        replaced.map_err(|error| self.explain(StoreError::Disk { doing: "replacing a file", error }))
+        replaced
+            .map_err(|error| self.explain(StoreError::Disk { doing: "replacing a file", error }))
     }
 
     /// Adds the words of the operating system to a failure of the disk.
@@ -230,11 +261,17 @@ impl Open {
 fn decode_snapshot(file: Bytes, config: &Config) -> Option<Snapshot> {
     let (mut records, mut state) = (Records::default(), Vec::new());
     records.add_shared(file);
-    let SnapshotHeader { cluster, last, hash, members } = SnapshotHeader::decode(&records.take_record().ok()??).ok()?;
+    let SnapshotHeader { cluster, last, hash, members } =
+        SnapshotHeader::decode(&records.take_record().ok()??).ok()?;
     loop {
         let record = records.take_record().ok()??;
         if record.is_empty() {
-            return (cluster == config.cluster).then(|| Snapshot { last, hash, members, state: state.into() });
+            return (cluster == config.cluster).then(|| Snapshot {
+                last,
+                hash,
+                members,
+                state: state.into(),
+            });
         }
         state.extend_from_slice(&record);
     }
@@ -249,5 +286,7 @@ fn closed() -> io::Error {
 }
 
 fn not_started() -> io::Error {
-    invalid("found no start of a node in the storage, expected one before any other change".to_owned())
+    invalid(
+        "found no start of a node in the storage, expected one before any other change".to_owned(),
+    )
 }

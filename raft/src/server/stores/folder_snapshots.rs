@@ -1,6 +1,7 @@
 //! A snapshot store in a folder of its own.
 //!
-//! Whole snapshots have the same names and bytes as in a node's folder. Not here: the contract ([`crate::server::stores`]).
+//! Whole snapshots have the same names and bytes as in a node's folder. Not here: the contract
+//! ([`crate::server::stores`]).
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read, Seek as _, SeekFrom, Write};
@@ -14,15 +15,16 @@ use crate::server::files::{Failure, failed, private};
 use crate::store::snapshot::{draft_name, file_name, parse_draft, parse_name};
 use crate::types::LogId;
 
-/// A [`SnapshotStore`] in a folder, for example on another volume than the log. It leaves other files there alone.
+/// A [`SnapshotStore`] in a folder, for example on another volume than the log. It leaves other
+/// files there alone.
 #[derive(Clone, Debug)]
 pub struct FolderSnapshots {
     path: PathBuf,
 }
 
 impl FolderSnapshots {
-    /// Opens a folder, and makes it first if it is missing. Unfinished snapshots are removed. If another process is writing one,
-    /// it cannot publish it.
+    /// Opens a folder, and makes it first if it is missing. Unfinished snapshots are removed. If
+    /// another process is writing one, it cannot publish it.
     ///
     /// # Errors
     /// If the folder cannot be made, listed or synced.
@@ -32,7 +34,11 @@ impl FolderSnapshots {
         // The working directory may change later.
         let path = fs::canonicalize(path).map_err(failed(path, "found"))?;
         for (file, _) in list(&path).map_err(failed(&path, "listed"))? {
-            if file.0.rsplit_once('-').is_some_and(|(draft, _)| parse_draft(&draft.into()).is_some()) {
+            if file
+                .0
+                .rsplit_once('-')
+                .is_some_and(|(draft, _)| parse_draft(&draft.into()).is_some())
+            {
                 // The next start tries again.
                 let _ = fs::remove_file(path.join(&*file.0));
             }
@@ -52,13 +58,18 @@ impl SnapshotStore for FolderSnapshots {
     fn create(&mut self, last: LogId) -> io::Result<Box<dyn SnapshotSink>> {
         // Members that share the folder may write a snapshot of the same entry at the same time.
         let path = self.path.join(format!("{}-{:016x}", draft_name(last), os::entropy()));
-        let file = private::file().create_new(true).open(&path).map_err(failed(&path, "created"))?;
+        let file =
+            private::file().create_new(true).open(&path).map_err(failed(&path, "created"))?;
         Ok(Box::new(Draft { store: self.clone(), last, path, file }))
     }
 
     fn list(&mut self) -> io::Result<Vec<(LogId, u64)>> {
         let files = list(&self.path).map_err(failed(&self.path, "listed"))?;
-        Ok(files.into_iter().rev().filter_map(|(file, bytes)| Some((parse_name(&file)?, bytes))).collect())
+        Ok(files
+            .into_iter()
+            .rev()
+            .filter_map(|(file, bytes)| Some((parse_name(&file)?, bytes)))
+            .collect())
     }
 
     fn open(&mut self, last: LogId, offset: u64) -> io::Result<Box<dyn Read + Send>> {
@@ -71,7 +82,9 @@ impl SnapshotStore for FolderSnapshots {
     fn remove(&mut self, last: LogId) -> io::Result<()> {
         let path = self.path_of(last);
         match fs::remove_file(&path) {
-            Err(error) if error.kind() != ErrorKind::NotFound => Err(failed(&path, "removed")(error).into()),
+            Err(error) if error.kind() != ErrorKind::NotFound => {
+                Err(failed(&path, "removed")(error).into())
+            }
             _ => Ok(()),
         }
     }
@@ -98,7 +111,8 @@ impl Write for Draft {
 impl SnapshotSink for Draft {
     fn publish(self: Box<Self>) -> io::Result<()> {
         self.file.sync_all().map_err(failed(&self.path, "synced"))?;
-        fs::rename(&self.path, self.store.path_of(self.last)).map_err(failed(&self.path, "renamed"))?;
+        fs::rename(&self.path, self.store.path_of(self.last))
+            .map_err(failed(&self.path, "renamed"))?;
         Ok(sync(&self.store.path)?)
     }
 }

@@ -1,6 +1,8 @@
-//! The stores that a user has given to [`Native`](crate::Native). They work on the threads of its folder, and end with its lock.
+//! The stores that a user has given to [`Native`](crate::Native). They work on the threads of its
+//! folder, and end with its lock.
 //!
-//! So a start that has got the folder also finds the stores closed. Not here: those threads ([`crate::server::native::disk_thread`]).
+//! So a start that has got the folder also finds the stores closed. Not here: those threads
+//! ([`crate::server::native::disk_thread`]).
 
 use std::fmt;
 use std::io;
@@ -23,13 +25,17 @@ pub struct GivenStores {
     has_log: AtomicBool,
     has_snapshots: AtomicBool,
     cluster: OnceLock<ClusterId>,
-    /// The cause of a panic of the snapshot store, or of its last operation if that was a listing and has failed.
+    /// The cause of a panic of the snapshot store, or of its last operation if that was a listing
+    /// and has failed.
     failure: Mutex<Option<String>>,
 }
 
 impl fmt::Debug for GivenStores {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("GivenStores").field("log", &self.has_log).field("snapshots", &self.has_snapshots).finish()
+        f.debug_struct("GivenStores")
+            .field("log", &self.has_log)
+            .field("snapshots", &self.has_snapshots)
+            .finish()
     }
 }
 
@@ -55,7 +61,8 @@ impl GivenStores {
 
     /// Returns whether an operation needs the snapshot store.
     pub fn takes(&self, op: &DiskOp) -> bool {
-        self.has_snapshots.load(Ordering::Acquire) && (*op == DiskOp::List || snapshot_of(op).is_some())
+        self.has_snapshots.load(Ordering::Acquire)
+            && (*op == DiskOp::List || snapshot_of(op).is_some())
     }
 
     pub fn serve(&self, cluster: ClusterId) {
@@ -66,15 +73,21 @@ impl GivenStores {
         lock(&self.failure).clone()
     }
 
-    /// Runs an operation of the log store. A store that has failed is closed, so that a call after it does not reach it.
+    /// Runs an operation of the log store. A store that has failed is closed, so that a call after
+    /// it does not reach it.
     pub fn run(&self, op: &LogOp) -> io::Result<LogReply> {
         let log = &mut *lock(&self.log);
         let store = log.as_mut().ok_or_else(|| io::Error::other("it is closed"))?;
         op.run(store).inspect_err(|_| close(log))
     }
 
-    /// Carries out an operation that the snapshot store [takes](Self::takes). `files` are those of the folder, for a listing.
-    pub fn execute(&self, op: &DiskOp, files: Vec<(FileName, u64)>) -> Result<DiskReply, DiskError> {
+    /// Carries out an operation that the snapshot store [takes](Self::takes). `files` are those of
+    /// the folder, for a listing.
+    pub fn execute(
+        &self,
+        op: &DiskOp,
+        files: Vec<(FileName, u64)>,
+    ) -> Result<DiskReply, DiskError> {
         let snapshots = &mut *lock(&self.snapshots);
         let store = snapshots.as_mut().ok_or(DiskError::Io)?;
         let snapshot = snapshot_of(op);
@@ -87,8 +100,14 @@ impl GivenStores {
         *lock(&self.failure) = result.as_ref().err().filter(|_| halts).map(ToString::to_string);
         result.map_err(|error| {
             let file = snapshot.map_or("all", |(file, _)| &file.0);
-            tracing::error!(target: "squall", file, %error, "an operation of the snapshot store failed");
-            if error.kind() == io::ErrorKind::NotFound { DiskError::NotFound } else { DiskError::Io }
+            tracing::error!(
+                target: "squall", file, %error, "an operation of the snapshot store failed"
+            );
+            if error.kind() == io::ErrorKind::NotFound {
+                DiskError::NotFound
+            } else {
+                DiskError::Io
+            }
         })
     }
 

@@ -1,6 +1,7 @@
 //! A node's folder in memory.
 //!
-//! Not here: the real one ([`crate::server::files`]), and disks that fail or forget (the simulator).
+//! Not here: the real one ([`crate::server::files`]), and disks that fail or forget (the
+//! simulator).
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -15,8 +16,9 @@ use crate::server::files::{Disk, wait_for};
 use crate::store::zeros;
 use crate::types::BootNumber;
 
-/// A folder in memory, for [`Native::in_memory`](crate::Native::in_memory). Clones share the content, so a server can be started
-/// again from it. Only one server may use it at a time. Reserved space takes no memory.
+/// A folder in memory, for [`Native::in_memory`](crate::Native::in_memory). Clones share the
+/// content, so a server can be started again from it. Only one server may use it at a time.
+/// Reserved space takes no memory.
 #[derive(Clone, Default)]
 pub struct MemDisk(Arc<Mutex<Content>>);
 
@@ -41,8 +43,9 @@ impl MemDisk {
         Self::default()
     }
 
-    /// Counts a start, and returns its number for [`ServerConfig::boot`](crate::ServerConfig::boot). If a server was dropped
-    /// during an operation of its disk or its stores, this waits for the end of that operation.
+    /// Counts a start, and returns its number for
+    /// [`ServerConfig::boot`](crate::ServerConfig::boot). If a server was dropped during an
+    /// operation of its disk or its stores, this waits for the end of that operation.
     #[must_use]
     pub fn next_boot(&self) -> BootNumber {
         wait_for(&self.name());
@@ -83,7 +86,9 @@ impl Disk for MemDisk {
         let content = &mut *lock(&self.0);
         match op {
             DiskOp::Create { file } if !file.is_plain() => return Err(DiskError::Io),
-            DiskOp::Create { file } if content.files.contains_key(file) => return Err(DiskError::Exists),
+            DiskOp::Create { file } if content.files.contains_key(file) => {
+                return Err(DiskError::Exists);
+            }
             DiskOp::Create { file } => _ = content.files.insert(file.clone(), File::default()),
             DiskOp::Write { file, offset, bytes } | DiskOp::WriteSync { file, offset, bytes } => {
                 content
@@ -96,11 +101,17 @@ impl Disk for MemDisk {
                 file.len = file.len.max(*len);
             }
             DiskOp::Read { file, offset, len } => {
-                return content.file(file)?.read(*offset, *len).map(DiskReply::Bytes).ok_or(DiskError::Io);
+                return content
+                    .file(file)?
+                    .read(*offset, *len)
+                    .map(DiskReply::Bytes)
+                    .ok_or(DiskError::Io);
             }
             DiskOp::Sync { file } => _ = content.file(file)?,
             DiskOp::SyncDir => {}
-            DiskOp::Rename { from, to } if !to.is_plain() => return content.file(from).and(Err(DiskError::Io)),
+            DiskOp::Rename { from, to } if !to.is_plain() => {
+                return content.file(from).and(Err(DiskError::Io));
+            }
             DiskOp::Rename { from, to } => {
                 let file = content.files.remove(from).ok_or(DiskError::NotFound)?;
                 content.files.insert(to.clone(), file);
@@ -125,11 +136,17 @@ impl Content {
     /// A file, if it has room to reach this length.
     fn growing(&mut self, name: &FileName, len: u64) -> Result<&mut File, DiskError> {
         let (room, file) = (self.room(), self.file(name)?);
-        if room.is_some_and(|(free, _)| len.saturating_sub(file.len) > free) { Err(DiskError::NoSpace) } else { Ok(file) }
+        if room.is_some_and(|(free, _)| len.saturating_sub(file.len) > free) {
+            Err(DiskError::NoSpace)
+        } else {
+            Ok(file)
+        }
     }
 
     fn room(&self) -> Option<(u64, u64)> {
-        self.capacity.map(|all| (self.files.values().fold(all, |free, file| free.saturating_sub(file.len)), all))
+        self.capacity.map(|all| {
+            (self.files.values().fold(all, |free, file| free.saturating_sub(file.len)), all)
+        })
     }
 
     fn list(&self) -> Vec<(FileName, u64)> {
@@ -158,7 +175,10 @@ impl File {
     /// Returns `None` if there is no memory for the bytes.
     fn read(&self, offset: u64, len: u64) -> Option<Bytes> {
         let len = usize::try_from(self.len.saturating_sub(offset).min(len)).ok()?;
-        let written = usize::try_from(offset).ok().and_then(|begin| self.bytes.get(begin..)).unwrap_or_default();
+        let written = usize::try_from(offset)
+            .ok()
+            .and_then(|begin| self.bytes.get(begin..))
+            .unwrap_or_default();
         if let Some(zeros) = zeros::shared(len).filter(|_| written.is_empty()) {
             return Some(zeros);
         }

@@ -10,7 +10,8 @@ use super::{SnapshotSink, SnapshotStore};
 use crate::server::env::tasks::lock;
 use crate::types::LogId;
 
-/// A [`SnapshotStore`] in memory. Clones share the content, so a server can be started again from it.
+/// A [`SnapshotStore`] in memory. Clones share the content, so a server can be started again from
+/// it.
 #[derive(Clone, Debug, Default)]
 pub struct MemSnapshots(Arc<Mutex<BTreeMap<LogId, Bytes>>>);
 
@@ -32,7 +33,8 @@ impl SnapshotStore for MemSnapshots {
     }
 
     fn open(&mut self, last: LogId, offset: u64) -> io::Result<Box<dyn Read + Send>> {
-        let mut bytes = Cursor::new(lock(&self.0).get(&last).ok_or(io::ErrorKind::NotFound)?.clone());
+        let mut bytes =
+            Cursor::new(lock(&self.0).get(&last).ok_or(io::ErrorKind::NotFound)?.clone());
         bytes.set_position(offset);
         Ok(Box::new(bytes))
     }
@@ -66,9 +68,11 @@ impl SnapshotSink for MemSink {
     }
 }
 
-/// A [`SnapshotStore`] that accepts every snapshot and keeps none, for tests and benchmarks. It breaks the contract on purpose.
+/// A [`SnapshotStore`] that accepts every snapshot and keeps none, for tests and benchmarks. It
+/// breaks the contract on purpose.
 ///
-/// The log is purged all the same. So the node cannot send its state to a follower, nor start again without another member's help.
+/// The log is purged all the same. So the node cannot send its state to a follower, nor start again
+/// without another member's help.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct DiscardSnapshots;
 

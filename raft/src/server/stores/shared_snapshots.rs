@@ -1,4 +1,5 @@
-//! A snapshot store that copies a node's snapshots to a store of the whole cluster, from which a new node starts.
+//! A snapshot store that copies a node's snapshots to a store of the whole cluster, from which a
+//! new node starts.
 
 use std::io::{self, Read, Write};
 
@@ -7,8 +8,9 @@ use crate::types::{ClusterId, LogId};
 
 /// A node's own [`SnapshotStore`], with copies in one that all members share.
 ///
-/// A new node starts from the newest intact copy, so the leader sends it only the entries after that. A node removes its copies with
-/// its own snapshots. It never depends on them, so errors of the shared store are only logged.
+/// A new node starts from the newest intact copy, so the leader sends it only the entries after
+/// that. A node removes its copies with its own snapshots. It never depends on them, so errors of
+/// the shared store are only logged.
 #[derive(Clone, Debug)]
 pub struct SharedSnapshots<O, S> {
     own: O,
@@ -25,7 +27,9 @@ impl<O: SnapshotStore, S: SnapshotStore> SharedSnapshots<O, S> {
         let (header, mut bytes) = open_snapshot(&mut self.shared, last)?;
         if header.cluster != cluster {
             let found = header.cluster;
-            return Err(io::Error::other(format!("found a snapshot of cluster {found}, expected cluster {cluster}")));
+            return Err(io::Error::other(format!(
+                "found a snapshot of cluster {found}, expected cluster {cluster}"
+            )));
         }
         let mut sink = self.own.create(last)?;
         match io::copy(&mut bytes, &mut sink) {
@@ -71,7 +75,9 @@ struct Both {
 impl Write for Both {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.own.write_all(bytes)?;
-        if let Some(failed) = self.shared.take_if(|shared| logged(shared.write_all(bytes)).is_none()) {
+        if let Some(failed) =
+            self.shared.take_if(|shared| logged(shared.write_all(bytes)).is_none())
+        {
             failed.cancel();
         }
         Ok(bytes.len())
@@ -102,5 +108,7 @@ impl SnapshotSink for Both {
 }
 
 fn logged<T>(result: io::Result<T>) -> Option<T> {
-    result.inspect_err(|error| tracing::warn!(target: "squall", %error, "the shared snapshot store cannot be used")).ok()
+    result.inspect_err(
+        |error| tracing::warn!(target: "squall", %error, "the shared snapshot store cannot be used")
+    ).ok()
 }

@@ -7,7 +7,8 @@
 //! | reads or removes a whole snapshot | open, remove |
 //! | lists its folder | list, beside the other files |
 //!
-//! Drafts are never listed, so a transfer begins anew after a restart. Not here: the thread ([`crate::server::native::disk_thread`]).
+//! Drafts are never listed, so a transfer begins anew after a restart. Not here: the thread
+//! ([`crate::server::native::disk_thread`]).
 
 use std::io::{self, ErrorKind, Read};
 
@@ -51,9 +52,10 @@ pub(super) fn snapshot_of(op: &DiskOp) -> Option<(&FileName, LogId)> {
 
 fn last_of(file: &FileName) -> Option<LogId> {
     match Owner::of(file) {
-        Owner::Snapshot(last) | Owner::UnfinishedSnapshot(last) | Owner::PartOfSnapshot(last) | Owner::SnapshotAside(last) => {
-            Some(last)
-        }
+        Owner::Snapshot(last)
+        | Owner::UnfinishedSnapshot(last)
+        | Owner::PartOfSnapshot(last)
+        | Owner::SnapshotAside(last) => Some(last),
         _ => None,
     }
 }
@@ -64,23 +66,31 @@ impl SnapshotFiles {
     }
 
     /// Carries out an operation on a file of the snapshot up to `last`.
-    pub(super) fn execute(&mut self, op: &DiskOp, file: &FileName, last: LogId) -> io::Result<DiskReply> {
+    pub(super) fn execute(
+        &mut self,
+        op: &DiskOp,
+        file: &FileName,
+        last: LogId,
+    ) -> io::Result<DiskReply> {
         match (op, Owner::of(file)) {
             (DiskOp::Create { .. }, _) => {
                 self.cancel();
                 self.draft = Some((file.clone(), 0, self.store.create(last)?));
             }
             (DiskOp::Write { offset, bytes, .. } | DiskOp::WriteSync { offset, bytes, .. }, _) => {
-                let draft = self.draft.as_mut().filter(|(name, len, _)| name == file && len == offset);
+                let draft =
+                    self.draft.as_mut().filter(|(name, len, _)| name == file && len == offset);
                 let (_, len, sink) = draft.ok_or_else(given_up)?;
                 *len += bytes.len() as u64;
                 sink.write_all(bytes).inspect_err(|_| self.cancel())?;
             }
             // A start renames snapshots to make their names durable, and those in a store are.
-            (DiskOp::Rename { .. }, Owner::Snapshot(_) | Owner::SnapshotAside(_)) | (DiskOp::Sync { .. }, _) => {}
+            (DiskOp::Rename { .. }, Owner::Snapshot(_) | Owner::SnapshotAside(_))
+            | (DiskOp::Sync { .. }, _) => {}
             (DiskOp::Rename { .. }, _) => {
                 self.reader = None;
-                let (_, _, sink) = self.draft.take_if(|(name, ..)| name == file).ok_or_else(given_up)?;
+                let (_, _, sink) =
+                    self.draft.take_if(|(name, ..)| name == file).ok_or_else(given_up)?;
                 sink.publish()?;
             }
             (DiskOp::Read { offset, len, .. }, Owner::Snapshot(_)) => {
@@ -90,7 +100,11 @@ impl SnapshotFiles {
                 self.reader = None;
                 self.store.remove(last)?;
             }
-            (DiskOp::Remove { .. }, _) if self.draft.as_ref().is_some_and(|(name, ..)| name == file) => self.cancel(),
+            (DiskOp::Remove { .. }, _)
+                if self.draft.as_ref().is_some_and(|(name, ..)| name == file) =>
+            {
+                self.cancel()
+            }
             (DiskOp::Remove { .. }, _) => {}
             _ => return Err(ErrorKind::Unsupported.into()),
         }
@@ -98,16 +112,25 @@ impl SnapshotFiles {
     }
 
     /// Adds the store's snapshots to the files of the folder.
-    pub(super) fn list(&mut self, mut files: Vec<(FileName, u64)>, cluster: Option<ClusterId>) -> io::Result<DiskReply> {
+    pub(super) fn list(
+        &mut self,
+        mut files: Vec<(FileName, u64)>,
+        cluster: Option<ClusterId>,
+    ) -> io::Result<DiskReply> {
         if let Some((file, _)) = files.iter().find(|(file, _)| last_of(file).is_some()) {
             return Err(io::Error::other(format!(
-                "found {file} in the node's folder, expected no snapshot beside a snapshot store; start the node without the store, \
-                 or move whole snapshots into it and remove the others"
+                "found {file} in the node's folder, expected no snapshot beside a snapshot store; \
+                 start the node without the store, or move whole snapshots into it and remove the \
+                 others"
             )));
         }
-        let is_fresh = !files.iter().any(|(file, _)| &*file.0 == MARKER || matches!(Owner::of(file), Owner::Segment(_)));
+        let is_fresh = !files
+            .iter()
+            .any(|(file, _)| &*file.0 == MARKER || matches!(Owner::of(file), Owner::Segment(_)));
         let has_begun = std::mem::replace(&mut self.was_fresh, is_fresh) && !is_fresh;
-        if let Some(Err(error)) = cluster.filter(|_| has_begun).map(|cluster| self.store.seed(cluster)) {
+        if let Some(Err(error)) =
+            cluster.filter(|_| has_begun).map(|cluster| self.store.seed(cluster))
+        {
             tracing::warn!(target: "squall", %error, "the new node starts without a snapshot");
         }
         for (last, bytes) in self.store.list()? {
@@ -119,11 +142,13 @@ impl SnapshotFiles {
         Ok(DiskReply::Files(files))
     }
 
-    /// Refuses a snapshot of another cluster, because the node would take it for a damaged one and remove it.
+    /// Refuses a snapshot of another cluster, because the node would take it for a damaged one and
+    /// remove it.
     fn check_cluster(&mut self, last: LogId, cluster: ClusterId) -> io::Result<()> {
         match RecordReader::open(&mut self.store, last).and_then(|mut reader| reader.header()) {
             Ok(header) if header.cluster != cluster => Err(io::Error::other(format!(
-                "found a snapshot of cluster {} up to {last}, expected only those of cluster {cluster}",
+                "found a snapshot of cluster {} up to {last}, expected only those of cluster \
+                 {cluster}",
                 header.cluster
             ))),
             Err(error) if error.kind() != ErrorKind::InvalidData => Err(error),
@@ -137,7 +162,8 @@ impl SnapshotFiles {
             _ => self.store.open(last, offset)?,
         };
         let bytes = read_at_most(&mut reader, len)?;
-        self.reader = (bytes.len() as u64 == len).then(|| (last, offset.saturating_add(len), reader));
+        self.reader =
+            (bytes.len() as u64 == len).then(|| (last, offset.saturating_add(len), reader));
         Ok(bytes)
     }
 

@@ -1,6 +1,7 @@
 //! The contract of a store for snapshots.
 //!
-//! Not here: the bytes of a snapshot ([`crate::store::snapshot`]). Read next: `snapshot_files`, through which a node uses a store.
+//! Not here: the bytes of a snapshot ([`crate::store::snapshot`]). Read next: `snapshot_files`,
+//! through which a node uses a store.
 
 use std::io::{self, Read, Write};
 
@@ -10,11 +11,12 @@ use crate::applier::snapshot::{is_last, is_of_witness};
 use crate::store::snapshot::{Records, SnapshotFault, SnapshotHeader};
 use crate::types::{ClusterId, LogId};
 
-/// A store for one node's snapshots. Each is a run of opaque bytes, and is named by the last entry that it covers.
+/// A store for one node's snapshots. Each is a run of opaque bytes, and is named by the last entry
+/// that it covers.
 ///
 /// Calls come one after the other, and may block. The node removes old snapshots itself, by
-/// [`Snapshots::retained`](crate::config::Snapshots::retained). An error costs the snapshot at hand. A panic halts the node, and so
-/// does a store that cannot be listed at a start.
+/// [`Snapshots::retained`](crate::config::Snapshots::retained). An error costs the snapshot at
+/// hand. A panic halts the node, and so does a store that cannot be listed at a start.
 pub trait SnapshotStore: Send + 'static {
     /// Begins a snapshot. It is not listed before it is published.
     ///
@@ -28,7 +30,8 @@ pub trait SnapshotStore: Send + 'static {
     /// If they cannot be listed. That must not look like an empty store.
     fn list(&mut self) -> io::Result<Vec<(LogId, u64)>>;
 
-    /// The bytes of a published snapshot from an offset on, which is at most its length. [`open_snapshot`] also verifies them.
+    /// The bytes of a published snapshot from an offset on, which is at most its length.
+    /// [`open_snapshot`] also verifies them.
     ///
     /// # Errors
     /// [`NotFound`](io::ErrorKind::NotFound) if there is no such snapshot.
@@ -40,8 +43,9 @@ pub trait SnapshotStore: Send + 'static {
     /// If it stays.
     fn remove(&mut self, last: LogId) -> io::Result<()>;
 
-    /// Called when a node of this cluster has just begun its log. The store may publish a snapshot of that cluster from elsewhere,
-    /// and the node then starts from it. By default it does nothing.
+    /// Called when a node of this cluster has just begun its log. The store may publish a snapshot
+    /// of that cluster from elsewhere, and the node then starts from it. By default it does
+    /// nothing.
     ///
     /// # Errors
     /// If that fails. The node then starts empty.
@@ -53,8 +57,8 @@ pub trait SnapshotStore: Send + 'static {
 
 /// A snapshot that is being written. If it is dropped, or its process dies, it is never listed.
 pub trait SnapshotSink: Write + Send {
-    /// Makes the snapshot durable, and lists it. It takes the place of any other with the same last entry. A crash leaves all of it
-    /// or nothing.
+    /// Makes the snapshot durable, and lists it. It takes the place of any other with the same last
+    /// entry. A crash leaves all of it or nothing.
     ///
     /// # Errors
     /// If it may not be durable.
@@ -86,18 +90,24 @@ impl<S: SnapshotStore + ?Sized> SnapshotStore for Box<S> {
     }
 }
 
-/// Verifies all checksums of a snapshot, and then opens it at its beginning. A node verifies them while it restores one.
+/// Verifies all checksums of a snapshot, and then opens it at its beginning. A node verifies them
+/// while it restores one.
 ///
 /// # Errors
-/// [`InvalidData`](io::ErrorKind::InvalidData) if it is damaged or cut short, or if it is that of a witness, which has no state. Also
-/// the errors of the store.
-pub fn open_snapshot(store: &mut dyn SnapshotStore, last: LogId) -> io::Result<(SnapshotHeader, Box<dyn Read + Send>)> {
+/// [`InvalidData`](io::ErrorKind::InvalidData) if it is damaged or cut short, or if it is that of a
+/// witness, which has no state. Also the errors of the store.
+pub fn open_snapshot(
+    store: &mut dyn SnapshotStore,
+    last: LogId,
+) -> io::Result<(SnapshotHeader, Box<dyn Read + Send>)> {
     let mut reader = RecordReader::open(store, last)?;
     let header = reader.header()?;
     loop {
         let part = reader.record()?;
         if is_of_witness(&part) {
-            return Err(reader.invalid("found the snapshot of a witness, expected one with a state"));
+            return Err(
+                reader.invalid("found the snapshot of a witness, expected one with a state")
+            );
         }
         if is_last(&part) {
             return Ok((header, store.open(last, 0)?));
@@ -119,9 +129,13 @@ impl RecordReader {
 
     /// Reads the first record.
     pub(super) fn header(&mut self) -> io::Result<SnapshotHeader> {
-        let header = SnapshotHeader::decode(&self.record()?).map_err(|fault| self.invalid(fault))?;
+        let header =
+            SnapshotHeader::decode(&self.record()?).map_err(|fault| self.invalid(fault))?;
         if header.last != self.last {
-            return Err(self.invalid(format_args!("found the snapshot up to {}, expected that of its name", header.last)));
+            return Err(self.invalid(format_args!(
+                "found the snapshot up to {}, expected that of its name",
+                header.last
+            )));
         }
         Ok(header)
     }
@@ -140,7 +154,10 @@ impl RecordReader {
     }
 
     fn invalid(&self, finding: impl std::fmt::Display) -> io::Error {
-        io::Error::new(io::ErrorKind::InvalidData, format!("snapshot up to {}: {finding}", self.last))
+        io::Error::new(
+            io::ErrorKind::InvalidData,
+            format!("snapshot up to {}: {finding}", self.last),
+        )
     }
 }
 

@@ -112,7 +112,11 @@ struct CommandMirror {
 pub(in crate::server) struct ReplyMirror {
     #[prost(uint64, optional, tag = "1")]
     id: Option<u64>,
-    #[prost(oneof = "Told", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25")]
+    #[prost(
+        oneof = "Told",
+        tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, \
+                24, 25"
+    )]
     told: Option<Told>,
     /// Set beside `Busy`, which older releases know.
     #[prost(bool, tag = "26")]
@@ -285,7 +289,8 @@ impl TryFrom<NotChangedMirror> for HandoverError {
     type Error = WireError;
 
     fn try_from(mirror: NotChangedMirror) -> Result<Self, WireError> {
-        let node = || present("reply.not_handed_over.node", mirror.nodes.first().copied().map(NodeId));
+        let node =
+            || present("reply.not_handed_over.node", mirror.nodes.first().copied().map(NodeId));
         Ok(match present("reply.not_handed_over.why", mirror.why)? {
             1 => Self::NoVoter(node()?),
             2 => Self::Silent,
@@ -301,29 +306,34 @@ impl RequestMirror {
     pub(in crate::server) fn new(id: u64, request: &Request) -> Self {
         let asked = match request {
             Request::Register => AskedMirror::Register(Nothing {}),
-            Request::Command { session, sequence, first_outstanding, command } => AskedMirror::Command(CommandMirror {
-                session: Some(session.0),
-                sequence: Some(*sequence),
-                first_outstanding: Some(*first_outstanding),
-                command: Some(command.clone()),
-            }),
+            Request::Command { session, sequence, first_outstanding, command } => {
+                AskedMirror::Command(CommandMirror {
+                    session: Some(session.0),
+                    sequence: Some(*sequence),
+                    first_outstanding: Some(*first_outstanding),
+                    command: Some(command.clone()),
+                })
+            }
             Request::Query { query } => AskedMirror::Query(query.clone()),
             Request::LeaseQuery { query } => AskedMirror::LeaseQuery(query.clone()),
             Request::LocalQuery { query } => AskedMirror::LocalQuery(query.clone()),
             Request::FollowerQuery { query } => AskedMirror::FollowerQuery(query.clone()),
             Request::Members => AskedMirror::Members(Nothing {}),
             Request::Status => AskedMirror::Status(Nothing {}),
-            Request::ReadSnapshot { last, offset } => AskedMirror::ReadSnapshot(ReadSnapshotMirror {
-                term: Some(last.term.0),
-                index: Some(last.index.0),
-                offset: Some(*offset),
-            }),
+            Request::ReadSnapshot { last, offset } => {
+                AskedMirror::ReadSnapshot(ReadSnapshotMirror {
+                    term: Some(last.term.0),
+                    index: Some(last.index.0),
+                    offset: Some(*offset),
+                })
+            }
             Request::WaitApplied { index } => AskedMirror::WaitApplied(index.0),
             Request::Campaign => AskedMirror::Campaign(Nothing {}),
             Request::Snapshot => AskedMirror::Snapshot(Nothing {}),
-            Request::HandOver { to, within_ns } => {
-                AskedMirror::HandOver(HandOverMirror { to: to.map(|node| node.0), within_ns: Some(*within_ns) })
-            }
+            Request::HandOver { to, within_ns } => AskedMirror::HandOver(HandOverMirror {
+                to: to.map(|node| node.0),
+                within_ns: Some(*within_ns),
+            }),
             Request::Change(change) => AskedMirror::Change(change.into()),
         };
         Self { id: Some(id), asked: Some(asked) }
@@ -340,7 +350,10 @@ impl TryFrom<RequestMirror> for (u64, Request) {
             AskedMirror::Command(command) => Request::Command {
                 session: SessionId(present("request.command.session", command.session)?),
                 sequence: present("request.command.sequence", command.sequence)?,
-                first_outstanding: present("request.command.first_outstanding", command.first_outstanding)?,
+                first_outstanding: present(
+                    "request.command.first_outstanding",
+                    command.first_outstanding,
+                )?,
                 command: super::own(present("request.command.command", command.command)?),
             },
             AskedMirror::Query(query) => Request::Query { query },
@@ -349,16 +362,22 @@ impl TryFrom<RequestMirror> for (u64, Request) {
             AskedMirror::FollowerQuery(query) => Request::FollowerQuery { query },
             AskedMirror::Members(Nothing {}) => Request::Members,
             AskedMirror::Status(Nothing {}) => Request::Status,
-            AskedMirror::ReadSnapshot(ReadSnapshotMirror { term, index, offset }) => Request::ReadSnapshot {
-                last: LogId::new(present("request.read_snapshot.term", term)?, present("request.read_snapshot.index", index)?),
-                offset: present("request.read_snapshot.offset", offset)?,
-            },
+            AskedMirror::ReadSnapshot(ReadSnapshotMirror { term, index, offset }) => {
+                Request::ReadSnapshot {
+                    last: LogId::new(
+                        present("request.read_snapshot.term", term)?,
+                        present("request.read_snapshot.index", index)?,
+                    ),
+                    offset: present("request.read_snapshot.offset", offset)?,
+                }
+            }
             AskedMirror::WaitApplied(index) => Request::WaitApplied { index: LogIndex(index) },
             AskedMirror::Campaign(Nothing {}) => Request::Campaign,
             AskedMirror::Snapshot(Nothing {}) => Request::Snapshot,
-            AskedMirror::HandOver(HandOverMirror { to, within_ns }) => {
-                Request::HandOver { to: to.map(NodeId), within_ns: present("request.hand_over.within_ns", within_ns)? }
-            }
+            AskedMirror::HandOver(HandOverMirror { to, within_ns }) => Request::HandOver {
+                to: to.map(NodeId),
+                within_ns: present("request.hand_over.within_ns", within_ns)?,
+            },
             AskedMirror::Change(change) => Request::Change(change.try_into()?),
         };
         Ok((id, request))
@@ -367,7 +386,10 @@ impl TryFrom<RequestMirror> for (u64, Request) {
 
 impl From<&Change> for ChangeMirror {
     fn from(change: &Change) -> Self {
-        let address = |(node, address): &(NodeId, String)| AddressMirror { node: Some(node.0), address: Some(address.clone()) };
+        let address = |(node, address): &(NodeId, String)| AddressMirror {
+            node: Some(node.0),
+            address: Some(address.clone()),
+        };
         Self {
             voters: numbers(&change.voters),
             learners: numbers(&change.learners),
@@ -384,14 +406,29 @@ impl TryFrom<ChangeMirror> for Change {
     type Error = WireError;
 
     fn try_from(mirror: ChangeMirror) -> Result<Self, WireError> {
-        let ChangeMirror { voters, learners, gone, only_if, renewed, addresses, witnesses } = mirror;
-        let lists = [voters.len(), learners.len(), gone.len(), renewed.len(), addresses.len(), witnesses.len()];
+        let ChangeMirror { voters, learners, gone, only_if, renewed, addresses, witnesses } =
+            mirror;
+        let lists = [
+            voters.len(),
+            learners.len(),
+            gone.len(),
+            renewed.len(),
+            addresses.len(),
+            witnesses.len(),
+        ];
         if let Some(count) = lists.into_iter().find(|count| *count > MEMBERS_MAX) {
-            return Err(invalid("request.change", count as u64, format!("at most {MEMBERS_MAX} nodes in each list")));
+            return Err(invalid(
+                "request.change",
+                count as u64,
+                format!("at most {MEMBERS_MAX} nodes in each list"),
+            ));
         }
         let address = |AddressMirror { node, address }| {
             let node = present("request.change.addresses.node", node)?;
-            Ok::<_, WireError>((NodeId(node), present("request.change.addresses.address", address)?))
+            Ok::<_, WireError>((
+                NodeId(node),
+                present("request.change.addresses.address", address)?,
+            ))
         };
         let mut change = Self::default();
         (change.voters, change.learners, change.gone, change.renewed) =
@@ -405,7 +442,10 @@ impl TryFrom<ChangeMirror> for Change {
 
 impl ReplyMirror {
     pub(in crate::server) fn new(id: u64, reply: &Reply) -> Self {
-        let output = |index: &LogIndex, output: &Bytes| OutputMirror { index: Some(index.0), output: Some(output.clone()) };
+        let output = |index: &LogIndex, output: &Bytes| OutputMirror {
+            index: Some(index.0),
+            output: Some(output.clone()),
+        };
         let told = match reply {
             Reply::Registered { session } => Told::Registered(session.0),
             Reply::Applied { index, output: bytes } => Told::Applied(output(index, bytes)),
@@ -436,7 +476,11 @@ impl ReplyMirror {
             Reply::HandedOver { to } => Told::HandedOver(to.0),
             Reply::NotHandedOver(why) => Told::NotHandedOver(why.into()),
         };
-        Self { id: Some(id), told: Some(told), has_no_room: matches!(reply, Reply::Refused(Refused::NoRoom)) }
+        Self {
+            id: Some(id),
+            told: Some(told),
+            has_no_room: matches!(reply, Reply::Refused(Refused::NoRoom)),
+        }
     }
 }
 
@@ -455,13 +499,17 @@ impl TryFrom<ReplyMirror> for (u64, Reply) {
                 applied: LogIndex(present("reply.answered.applied", answered.index)?),
                 output: present("reply.answered.output", answered.output)?,
             },
-            Told::NotLeader(refused) => Reply::Refused(Refused::NotLeader { leader: refused.leader.map(NodeId) }),
+            Told::NotLeader(refused) => {
+                Reply::Refused(Refused::NotLeader { leader: refused.leader.map(NodeId) })
+            }
             Told::Busy(Nothing {}) if mirror.has_no_room => Reply::Refused(Refused::NoRoom),
             Told::Busy(Nothing {}) => Reply::Refused(Refused::Busy),
             Told::TooLarge(Nothing {}) => Reply::Refused(Refused::TooLarge),
             Told::NotReady(Nothing {}) => Reply::Refused(Refused::NotReady),
             Told::Unreadable(Nothing {}) => Reply::Refused(Refused::Unreadable),
-            Told::Status(bytes) => Reply::Status(Box::new(present("reply.status", status::decode(bytes))?)),
+            Told::Status(bytes) => {
+                Reply::Status(Box::new(present("reply.status", status::decode(bytes))?))
+            }
             Told::SnapshotBytes(bytes) => Reply::SnapshotBytes(bytes),
             Told::Unknown(Nothing {}) => Reply::Unknown,
             Told::SessionExpired(Nothing {}) => Reply::SessionExpired,

@@ -6,8 +6,9 @@
 //!  |  2  |    1    |   1  |     u32 LE     |   u32 LE   |
 //! ```
 //!
-//! The checksum is CRC32C of the eight bytes before it and of the payload, so a flipped bit anywhere in a frame is
-//! detected. TCP's own checksum is too weak to rely on, and damage that it misses would be replicated.
+//! The checksum is CRC32C of the eight bytes before it and of the payload, so a flipped bit
+//! anywhere in a frame is detected. TCP's own checksum is too weak to rely on, and damage that it
+//! misses would be replicated.
 //!
 //! A payload is returned as a part of the receive buffer, and never copied.
 //!
@@ -32,11 +33,13 @@ const COVERED_LEN: usize = 8;
 /// The free space that the buffer gets when it has too little.
 const ROOM_BYTES: usize = 16 << 10;
 
-/// The same within a long message, whose parts do not keep the memory alive. So a snapshot needs few calls.
+/// The same within a long message, whose parts do not keep the memory alive. So a snapshot needs
+/// few calls.
 const LONG_ROOM_BYTES: usize = 256 << 10;
 
-/// Less free space than this is too little. It is far below [`ROOM_BYTES`], because returned payloads may keep the old
-/// memory alive. New memory for each small frame would keep 16 KiB alive per frame.
+/// Less free space than this is too little. It is far below [`ROOM_BYTES`], because returned
+/// payloads may keep the old memory alive. New memory for each small frame would keep 16 KiB alive
+/// per frame.
 const ROOM_BYTES_MIN: usize = 2 << 10;
 
 /// The kind of a frame's payload.
@@ -61,7 +64,15 @@ pub enum Kind {
 
 impl Kind {
     /// Every kind.
-    pub const ALL: [Self; 7] = [Self::Hello, Self::Message, Self::Part, Self::Last, Self::Request, Self::Reply, Self::Ping];
+    pub const ALL: [Self; 7] = [
+        Self::Hello,
+        Self::Message,
+        Self::Part,
+        Self::Last,
+        Self::Request,
+        Self::Reply,
+        Self::Ping,
+    ];
 
     /// The kind with this number, if there is one.
     #[must_use]
@@ -79,7 +90,8 @@ pub struct Frame {
     pub payload: Bytes,
 }
 
-/// The stream is not a valid sequence of frames. Nothing after the error can be trusted, so the connection ends.
+/// The stream is not a valid sequence of frames. Nothing after the error can be trusted, so the
+/// connection ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum FrameError {
     /// The other side speaks another protocol.
@@ -119,7 +131,9 @@ pub enum FrameError {
         expected: u32,
     },
     /// The stream ended inside of a frame.
-    #[error("end of the stream inside of a frame: found {found} bytes, expected at least {expected}")]
+    #[error(
+        "end of the stream inside of a frame: found {found} bytes, expected at least {expected}"
+    )]
     CutOff {
         /// Bytes of the frame that arrived.
         found: usize,
@@ -143,8 +157,8 @@ impl FrameError {
     }
 }
 
-/// Appends a frame to `into`. The function `payload` gets the payload's bytes, all zero, and writes them in place. So
-/// they are not copied again.
+/// Appends a frame to `into`. The function `payload` gets the payload's bytes, all zero, and writes
+/// them in place. So they are not copied again.
 ///
 /// # Panics
 /// If the payload is longer than `u32::MAX` bytes. Senders have smaller limits.
@@ -159,7 +173,12 @@ impl FrameError {
 /// assert_eq!((frame.kind, &frame.payload[..]), (Kind::Ping, &b"abc"[..]));
 /// assert_eq!(decoder.next(), Ok(None));
 /// ```
-pub fn encode(kind: Kind, into: &mut BytesMut, payload_len: usize, payload: impl FnOnce(&mut [u8])) {
+pub fn encode(
+    kind: Kind,
+    into: &mut BytesMut,
+    payload_len: usize,
+    payload: impl FnOnce(&mut [u8]),
+) {
     let len = u32::try_from(payload_len).expect("senders limit payloads to far less than 4 GiB");
     let start = into.len();
     into.resize(start + HEADER_LEN + payload_len, 0);
@@ -182,7 +201,8 @@ fn checksum(header: &[u8], payload: &[u8]) -> u32 {
 
 /// Splits a stream that arrives in arbitrary pieces into frames.
 ///
-/// After an error, every call returns that error, because the decoder no longer knows where a frame begins.
+/// After an error, every call returns that error, because the decoder no longer knows where a frame
+/// begins.
 #[derive(Clone, Debug)]
 pub struct Decoder {
     received: BytesMut,
@@ -193,20 +213,30 @@ pub struct Decoder {
 }
 
 impl Decoder {
-    /// A decoder at the beginning of a stream. A frame with a longer payload is refused as soon as its header has arrived.
+    /// A decoder at the beginning of a stream. A frame with a longer payload is refused as soon as
+    /// its header has arrived.
     #[must_use]
     pub fn new(payload_bytes_max: u32) -> Self {
-        Self { received: BytesMut::new(), is_within_message: false, payload_bytes_max, failed: None }
+        Self {
+            received: BytesMut::new(),
+            is_within_message: false,
+            payload_bytes_max,
+            failed: None,
+        }
     }
 
     /// The buffer to which the reader appends received bytes.
     ///
-    /// It has free space for the rest of the frame in flight, and always for a few small frames. So a reader that fills the spare
-    /// capacity reads a frame with few calls.
+    /// It has free space for the rest of the frame in flight, and always for a few small frames. So
+    /// a reader that fills the spare capacity reads a frame with few calls.
     pub fn buffer(&mut self) -> &mut BytesMut {
         let rest = self.frame_len().saturating_sub(self.received.len());
         if self.received.capacity() - self.received.len() < rest.max(ROOM_BYTES_MIN) {
-            self.received.reserve(rest.max(if self.is_within_message { LONG_ROOM_BYTES } else { ROOM_BYTES }));
+            self.received.reserve(rest.max(if self.is_within_message {
+                LONG_ROOM_BYTES
+            } else {
+                ROOM_BYTES
+            }));
         }
         &mut self.received
     }
@@ -215,7 +245,10 @@ impl Decoder {
     ///
     /// # Errors
     /// If the stream is invalid. Every later call returns the same error.
-    #[expect(clippy::should_implement_trait, reason = "an iterator's `None` is an end; here more may follow")]
+    #[expect(
+        clippy::should_implement_trait,
+        reason = "an iterator's `None` is an end; here more may follow"
+    )]
     pub fn next(&mut self) -> Result<Option<Frame>, FrameError> {
         let Some((kind, payload_len)) = self.ready()? else { return Ok(None) };
         self.received.advance(HEADER_LEN);
@@ -223,14 +256,21 @@ impl Decoder {
         Ok(Some(Frame { kind, payload: self.received.split_to(payload_len).freeze() }))
     }
 
-    /// Reads the next frame in place, if it is complete, is no part, and has a payload of at most `len_max` bytes. Then
-    /// nothing shares the buffer, and it can be used again.
+    /// Reads the next frame in place, if it is complete, is no part, and has a payload of at most
+    /// `len_max` bytes. Then nothing shares the buffer, and it can be used again.
     ///
     /// # Errors
     /// The same as of [`Self::next`].
-    pub(super) fn read_short<R>(&mut self, len_max: usize, read: impl FnOnce(Kind, &[u8]) -> R) -> Result<Option<R>, FrameError> {
-        let announced = self.received.first_chunk::<HEADER_LEN>().and_then(|header| self.check(header).ok());
-        if announced.is_none_or(|(kind, len)| len > len_max || matches!(kind, Kind::Part | Kind::Last)) {
+    pub(super) fn read_short<R>(
+        &mut self,
+        len_max: usize,
+        read: impl FnOnce(Kind, &[u8]) -> R,
+    ) -> Result<Option<R>, FrameError> {
+        let announced =
+            self.received.first_chunk::<HEADER_LEN>().and_then(|header| self.check(header).ok());
+        if announced
+            .is_none_or(|(kind, len)| len > len_max || matches!(kind, Kind::Part | Kind::Last))
+        {
             return Ok(None);
         }
         let Some((kind, payload_len)) = self.ready()? else { return Ok(None) };
@@ -256,12 +296,16 @@ impl Decoder {
         match self.failed {
             Some(error) => Err(error),
             None if self.received.is_empty() => Ok(()),
-            None => Err(FrameError::CutOff { found: self.received.len(), expected: self.frame_len() }),
+            None => {
+                Err(FrameError::CutOff { found: self.received.len(), expected: self.frame_len() })
+            }
         }
     }
 
     fn look(&self, received: &[u8]) -> Result<Option<(Kind, usize)>, FrameError> {
-        let Some((header, rest)) = received.split_first_chunk::<HEADER_LEN>() else { return Ok(None) };
+        let Some((header, rest)) = received.split_first_chunk::<HEADER_LEN>() else {
+            return Ok(None);
+        };
         let (kind, payload_len) = self.check(header)?;
         let Some(payload) = rest.get(..payload_len) else { return Ok(None) };
         let (found, expected) = (u32_at(header, COVERED_LEN), checksum(header, payload));
@@ -271,7 +315,8 @@ impl Decoder {
         Ok(Some((kind, payload_len)))
     }
 
-    /// Checks the header alone. The version comes before the other fields, because they mean something else in another version.
+    /// Checks the header alone. The version comes before the other fields, because they mean
+    /// something else in another version.
     fn check(&self, header: &[u8; HEADER_LEN]) -> Result<(Kind, usize), FrameError> {
         let found = [header[0], header[1]];
         if found != MAGIC {

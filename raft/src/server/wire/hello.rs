@@ -32,16 +32,19 @@ pub(in crate::server) struct HelloMirror {
     to: Option<u64>,
     #[prost(uint64, optional, tag = "4")]
     boot: Option<u64>,
-    /// Set by a member that answers its clients' pings. It is no part of [`Hello`], which only identifies the sides.
+    /// Set by a member that answers its clients' pings. It is no part of [`Hello`], which only
+    /// identifies the sides.
     #[prost(bool, optional, tag = "5")]
     pub(in crate::server) answers_pings: Option<bool>,
-    /// The kinds of messages that the sender knows ([`super::KINDS`]). The first release does not tell.
+    /// The kinds of messages that the sender knows ([`super::KINDS`]). The first release does not
+    /// tell.
     #[prost(uint64, optional, tag = "6")]
     pub(in crate::server) kinds: Option<u64>,
     /// Set by a node that takes both sides for members of its cluster.
     #[prost(bool, optional, tag = "7")]
     pub(in crate::server) are_members: Option<bool>,
-    /// The address of the sender, if it is a member that knows it. A client names that of a member, when it invites a new node.
+    /// The address of the sender, if it is a member that knows it. A client names that of a member,
+    /// when it invites a new node.
     #[prost(string, optional, tag = "8")]
     pub(in crate::server) address: Option<String>,
     /// Set by a client that reads answers in the second encoding of values.
@@ -51,7 +54,8 @@ pub(in crate::server) struct HelloMirror {
     pub(in crate::server) told: Option<Introduction>,
 }
 
-/// The facts that a handle tells about itself. Plain servers tell few, and releases up to 37f09a7 none.
+/// The facts that a handle tells about itself. Plain servers tell few, and releases up to 37f09a7
+/// none.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 pub(in crate::server) struct Introduction {
     /// A random number of this start. Copies of a folder differ in it.
@@ -84,10 +88,12 @@ pub(in crate::server) struct Introduction {
     /// In a question: true if a request follows, whichever member answers.
     #[prost(bool, tag = "10")]
     pub takes_any: bool,
-    /// In an answer: the longest election timeout, if [default times grow](crate::server::pace) with it.
+    /// In an answer: the longest election timeout, if [default times grow](crate::server::pace)
+    /// with it.
     #[prost(uint64, optional, tag = "16")]
     pub election_timeout_ns: Option<u64>,
-    /// In a question: true if a member or an operator claims a [reserved place](crate::server::limits::places).
+    /// In a question: true if a member or an operator claims a [reserved
+    /// place](crate::server::limits::places).
     #[prost(bool, tag = "17")]
     pub is_privileged: bool,
     /// In an answer: true if the server has no place for this client, and hangs up.
@@ -102,7 +108,8 @@ pub(in crate::server) struct Abilities {
     pub(in crate::server) answers_pings: bool,
     /// The highest kind of message that it knows.
     pub(in crate::server) kinds: u64,
-    /// True if it takes both sides for members, and greets. The receiver may know better, and must be able to say so.
+    /// True if it takes both sides for members, and greets. The receiver may know better, and must
+    /// be able to say so.
     pub(in crate::server) are_members: bool,
     /// The address of a member that it names.
     pub(in crate::server) address: Option<String>,
@@ -125,7 +132,9 @@ impl Default for Abilities {
 }
 
 /// Decodes a handshake, and what its sender is able to do.
-pub(in crate::server) fn decode_hello(payload: impl Payload) -> Result<(Hello, Abilities), WireError> {
+pub(in crate::server) fn decode_hello(
+    payload: impl Payload,
+) -> Result<(Hello, Abilities), WireError> {
     let mut mirror = HelloMirror::decode(payload)?;
     let mut told = mirror.told.take().unwrap_or_default();
     told.address.take_if(|address| !is_address(address));
@@ -163,7 +172,10 @@ impl TryFrom<HelloMirror> for Hello {
     fn try_from(mirror: HelloMirror) -> Result<Self, WireError> {
         Ok(Self {
             cluster: ClusterId(present("hello.cluster", mirror.cluster)?),
-            from: mirror.from.map(|peer| peer.read(["hello.from.node", "hello.from.incarnation"])).transpose()?,
+            from: mirror
+                .from
+                .map(|peer| peer.read(["hello.from.node", "hello.from.incarnation"]))
+                .transpose()?,
             to: NodeId(present("hello.to", mirror.to)?),
             boot: BootNumber(narrow("hello.boot", mirror.boot)?),
         })

@@ -27,8 +27,8 @@ pub const ENTRY_BYTES: u64 = 64;
 /// Bytes that a message takes at most besides its entries.
 pub const ENVELOPE_BYTES: u64 = 256;
 
-/// The kinds of messages that this release knows: the highest tag of a kind. Members tell it each other, and send nothing that
-/// the other side does not know.
+/// The kinds of messages that this release knows: the highest tag of a kind. Members tell it each
+/// other, and send nothing that the other side does not know.
 pub const KINDS: u64 = 29;
 
 /// The kinds of the first release whose members greet each other.
@@ -40,19 +40,21 @@ pub const KINDS_WITH_WITNESSES: u64 = 28;
 /// The kinds of the first release whose members can change.
 pub const KINDS_WITH_CHANGES: u64 = 23;
 
-/// The kinds of the first release that knows more of members than their roles, and whose followers answer linearizable reads.
+/// The kinds of the first release that knows more of members than their roles, and whose followers
+/// answer linearizable reads.
 pub const KINDS_WITH_DETAILS: u64 = 26;
 
 /// The kinds of the first release, which does not tell.
 pub const KINDS_AT_FIRST: u64 = 19;
 
-/// The paths to a message's entries: the number of [`Said::Append`] and that of [`AppendMirror::entries`], and the same of
-/// [`Said::Entries`].
+/// The paths to a message's entries: the number of [`Said::Append`] and that of
+/// [`AppendMirror::entries`], and the same of [`Said::Entries`].
 const ENTRIES: [[u64; 2]; 2] = [[10, 4], [23, 4]];
 
 /// Defines the mirror of a message, and the conversions between its kinds and those of [`Body`].
 ///
-/// Tags are passed as tokens, because the derive does not see through a literal that a macro has read.
+/// Tags are passed as tokens, because the derive does not see through a literal that a macro has
+/// read.
 macro_rules! said {
     ($tags:tt; $(
         $(#[$doc:meta])*
@@ -88,7 +90,10 @@ macro_rules! said {
         }
 
         // A tag that is missing in the list would be skipped when it is read.
-        const _: () = assert!(is_same($tags, concat!($($tag, ", "),*)), "the list has the tags of all kinds, in their order");
+        const _: () = assert!(
+            is_same($tags, concat!($($tag, ", "),*)),
+            "the list has the tags of all kinds, in their order"
+        );
 
         #[derive(Clone, PartialEq, prost::Oneof)]
         enum Said {
@@ -97,7 +102,12 @@ macro_rules! said {
 
         /// The tag of a message's kind. Kinds of later releases have higher ones.
         pub(in crate::server) fn kind_of(body: &Body) -> u64 {
-            match body { $(#[allow(unused_variables, reason = "only the kind matters")] $body => const { number($tag) },)* }
+            match body {
+                $(
+                    #[allow(unused_variables, reason = "only the kind matters")] $body =>
+                        const { number($tag) },
+                )*
+            }
         }
 
         impl From<&Body> for Said {
@@ -126,7 +136,8 @@ const fn number(tag: &str) -> u64 {
     number
 }
 
-/// Returns whether the two lists are equal, apart from one more separator at the end of `with_separator`.
+/// Returns whether the two lists are equal, apart from one more separator at the end of
+/// `with_separator`.
 const fn is_same(list: &str, with_separator: &str) -> bool {
     let (list, other) = (list.as_bytes(), with_separator.as_bytes());
     if list.len() + 2 != other.len() {
@@ -168,7 +179,8 @@ said! {
     }
 
     tag "13" HeartbeatAck(HeartbeatAckMirror, message) {
-        Body::HeartbeatAck { tail, matched } => HeartbeatAckMirror { tail: Some(tail.0), matched: Some(matched.0) },
+        Body::HeartbeatAck { tail, matched } =>
+            HeartbeatAckMirror { tail: Some(tail.0), matched: Some(matched.0) },
         HeartbeatAckMirror { tail, matched } => Self::HeartbeatAck {
             tail: LogIndex(present("message.heartbeat_ack.tail", tail)?),
             matched: LogIndex(present("message.heartbeat_ack.matched", matched)?),
@@ -176,10 +188,13 @@ said! {
     }
 
     tag "14" Rejected(RejectedMirror, message) {
-        Body::Rejected { prev, hint } => RejectedMirror { prev: Some(prev.0), hint: Some((*hint).into()) },
+        Body::Rejected { prev, hint } =>
+            RejectedMirror { prev: Some(prev.0), hint: Some((*hint).into()) },
         RejectedMirror { prev, hint } => Self::Rejected {
             prev: LogIndex(present("message.rejected.prev", prev)?),
-            hint: present("message.rejected.hint", hint)?.read(["message.rejected.hint.term", "message.rejected.hint.index"])?,
+            hint: present("message.rejected.hint", hint)?.read([
+                "message.rejected.hint.term", "message.rejected.hint.index"
+            ])?,
         },
     }
 
@@ -192,7 +207,9 @@ said! {
     /// The candidate's last entry.
     tag "16" RequestVote(LogIdMirror, message) {
         Body::RequestVote { last } => (*last).into(),
-        last => Self::RequestVote { last: last.read(["message.request_vote.last.term", "message.request_vote.last.index"])? },
+        last => Self::RequestVote {
+            last: last.read(["message.request_vote.last.term", "message.request_vote.last.index"])?
+        },
     }
 
     tag "17" RequestPreVote(RequestPreVoteMirror, message) {
@@ -202,12 +219,15 @@ said! {
         RequestPreVoteMirror { proposed, last } => Self::RequestPreVote {
             proposed: elected("message.request_pre_vote.proposed", proposed)?,
             last: present("message.request_pre_vote.last", last)?
-                .read(["message.request_pre_vote.last.term", "message.request_pre_vote.last.index"])?,
+                .read([
+                    "message.request_pre_vote.last.term", "message.request_pre_vote.last.index"
+                ])?,
         },
     }
 
     tag "18" PreVote(PreVoteMirror, message) {
-        Body::PreVote { proposed, granted } => PreVoteMirror { proposed: Some(proposed.0), granted: Some(*granted) },
+        Body::PreVote { proposed, granted } =>
+            PreVoteMirror { proposed: Some(proposed.0), granted: Some(*granted) },
         PreVoteMirror { proposed, granted } => Self::PreVote {
             proposed: elected("message.pre_vote.proposed", proposed)?,
             granted: present("message.pre_vote.granted", granted)?,
@@ -229,7 +249,9 @@ said! {
         },
         SnapshotMirror { last, file_bytes, offset, bytes } => Self::Snapshot {
             part: Box::new(SnapshotPart {
-                last: present("message.snapshot.last", last)?.read(["message.snapshot.last.term", "message.snapshot.last.index"])?,
+                last: present("message.snapshot.last", last)?.read([
+                    "message.snapshot.last.term", "message.snapshot.last.index"
+                ])?,
                 file_bytes: present("message.snapshot.file_bytes", file_bytes)?,
                 offset: present("message.snapshot.offset", offset)?,
                 bytes: present("message.snapshot.bytes", bytes)?,
@@ -239,7 +261,9 @@ said! {
 
     tag "21" SnapshotAck(SnapshotAckMirror, message) {
         Body::SnapshotAck { last, offset, damaged } => {
-            SnapshotAckMirror { last: Some((*last).into()), offset: Some(*offset), damaged: Some(*damaged) }
+            SnapshotAckMirror {
+                last: Some((*last).into()), offset: Some(*offset), damaged: Some(*damaged)
+            }
         },
         SnapshotAckMirror { last, offset, damaged } => Self::SnapshotAck {
             last: present("message.snapshot_ack.last", last)?
@@ -253,7 +277,9 @@ said! {
     tag "22" RequestEntries(LogIdMirror, message) {
         Body::RequestEntries { first } => (*first).into(),
         first => Self::RequestEntries {
-            first: first.read(["message.request_entries.first.term", "message.request_entries.first.index"])?,
+            first: first.read([
+                "message.request_entries.first.term", "message.request_entries.first.index"
+            ])?,
         },
     }
 
@@ -264,12 +290,17 @@ said! {
             entries: entries.iter().map(EntryMirror::from).collect(),
         },
         EntriesMirror { first, lacks, entries } => {
-            let first = present("message.entries.first", first)?.read(["message.entries.first.term", "message.entries.first.index"])?;
-            let before = first.index.0.checked_sub(1).ok_or_else(|| invalid("message.entries.first.index", 0, "at least 1"))?;
+            let first = present("message.entries.first", first)?.read([
+                "message.entries.first.term", "message.entries.first.index"
+            ])?;
+            let before = first.index.0.checked_sub(1)
+                .ok_or_else(|| invalid("message.entries.first.index", 0, "at least 1"))?;
             Self::Entries {
                 first,
                 lacks: present("message.entries.lacks", lacks)?,
-                entries: entries_after(LogId { term: first.term, index: LogIndex(before) }, entries)?,
+                entries: entries_after(
+                    LogId { term: first.term, index: LogIndex(before) }, entries
+                )?,
             }
         },
     }
@@ -283,7 +314,9 @@ said! {
     tag "25" RequestHandedVote(LogIdMirror, message) {
         Body::RequestHandedVote { last } => (*last).into(),
         last => Self::RequestHandedVote {
-            last: last.read(["message.request_handed_vote.last.term", "message.request_handed_vote.last.index"])?,
+            last: last.read([
+                "message.request_handed_vote.last.term", "message.request_handed_vote.last.index"
+            ])?,
         },
     }
 
@@ -294,7 +327,8 @@ said! {
     }
 
     tag "27" ReadIndex(ReadIndexMirror, message) {
-        Body::ReadIndex { number, index } => ReadIndexMirror { number: Some(*number), index: Some(index.0) },
+        Body::ReadIndex { number, index } =>
+            ReadIndexMirror { number: Some(*number), index: Some(index.0) },
         ReadIndexMirror { number, index } => Self::ReadIndex {
             number: present("message.read_index.number", number)?,
             index: LogIndex(present("message.read_index.index", index)?),
@@ -302,7 +336,8 @@ said! {
     }
 
     tag "28" SnapshotRoom(SnapshotRoomMirror, message) {
-        Body::SnapshotRoom { last, bytes } => SnapshotRoomMirror { last: Some((*last).into()), bytes: Some(*bytes) },
+        Body::SnapshotRoom { last, bytes } =>
+            SnapshotRoomMirror { last: Some((*last).into()), bytes: Some(*bytes) },
         SnapshotRoomMirror { last, bytes } => Self::SnapshotRoom {
             last: present("message.snapshot_room.last", last)?
                 .read(["message.snapshot_room.last.term", "message.snapshot_room.last.index"])?,
@@ -315,7 +350,13 @@ said! {
         Body::Greeting { greeting } => greeting.encode(),
         bytes => Self::Greeting {
             greeting: Greeting::decode(bytes.clone())
-                .ok_or_else(|| invalid("message.greeting", bytes.len() as u64, "as many bytes as a whole greeting has"))?
+                .ok_or_else(
+                    || invalid(
+                        "message.greeting",
+                        bytes.len() as u64,
+                        "as many bytes as a whole greeting has"
+                    )
+                )?
                 .into(),
         },
     }
@@ -484,14 +525,24 @@ pub(super) struct PeerMirror {
     incarnation: Option<u64>,
 }
 
-/// Decodes a message; `None` if its kind is one of a later release. Refuses one with too many entries before that, because their
-/// mirrors alone would take much memory.
-pub(in crate::server) fn decode_message(payload: impl super::Payload) -> Result<Option<Message>, WireError> {
+/// Decodes a message; `None` if its kind is one of a later release. Refuses one with too many
+/// entries before that, because their mirrors alone would take much memory.
+pub(in crate::server) fn decode_message(
+    payload: impl super::Payload,
+) -> Result<Option<Message>, WireError> {
     // An entry takes at least two bytes, so the entries of a short payload need not be counted.
     let is_short = payload.remaining() <= 2 * ENTRIES_MAX;
-    let entries = if is_short { 0 } else { ENTRIES.iter().map(|path| scan::count(payload.as_ref(), path)).sum() };
+    let entries = if is_short {
+        0
+    } else {
+        ENTRIES.iter().map(|path| scan::count(payload.as_ref(), path)).sum()
+    };
     if entries > ENTRIES_MAX {
-        return Err(invalid("message.append.entries", entries as u64, format!("at most {ENTRIES_MAX}")));
+        return Err(invalid(
+            "message.append.entries",
+            entries as u64,
+            format!("at most {ENTRIES_MAX}"),
+        ));
     }
     let (mirror, bytes) = (MessageMirror::decode(payload.clone())?, payload);
     if mirror.said.is_none() && scan::greatest(bytes.as_ref()) > KINDS {
@@ -524,7 +575,9 @@ impl From<&Entry> for EntryMirror {
         let payload = match &entry.payload {
             Payload::Noop => PayloadMirror::Noop(Nothing {}),
             Payload::Command(bytes) => PayloadMirror::Command(bytes.clone()),
-            Payload::Configuration(configuration) => PayloadMirror::Configuration(Box::new(configuration.as_ref().into())),
+            Payload::Configuration(configuration) => {
+                PayloadMirror::Configuration(Box::new(configuration.as_ref().into()))
+            }
         };
         Self { term: Some(entry.id.term.0), index: Some(entry.id.index.0), payload: Some(payload) }
     }
@@ -550,7 +603,10 @@ impl From<&Details> for DetailsMirror {
             address: detail.address.as_deref().map(str::to_owned),
             is_witness: detail.is_witness,
         };
-        Self { latest: Some(details.latest.0.into()), members: details.members.iter().map(mirror).collect() }
+        Self {
+            latest: Some(details.latest.0.into()),
+            members: details.members.iter().map(mirror).collect(),
+        }
     }
 }
 
@@ -574,7 +630,10 @@ impl TryFrom<MessageMirror> for Message {
             cluster: ClusterId(present("message.cluster", mirror.cluster)?),
             from: Peer {
                 node: NodeId(present("message.from.node", mirror.from_node)?),
-                incarnation: Incarnation(narrow("message.from.incarnation", mirror.from_incarnation)?),
+                incarnation: Incarnation(narrow(
+                    "message.from.incarnation",
+                    mirror.from_incarnation,
+                )?),
             },
             to: Peer {
                 node: NodeId(present("message.to.node", mirror.to_node)?),
@@ -587,7 +646,11 @@ impl TryFrom<MessageMirror> for Message {
         };
         let body: Body = present("message.said", mirror.said)?.try_into()?;
         if envelope.term < body.first_term() {
-            return Err(invalid("message.term", envelope.term.0, format!("at least {}", body.first_term())));
+            return Err(invalid(
+                "message.term",
+                envelope.term.0,
+                format!("at least {}", body.first_term()),
+            ));
         }
         Ok(Self { envelope, body })
     }
@@ -632,12 +695,18 @@ impl EntryMirror {
         }
         let index = LogIndex(present("message.append.entries.index", self.index)?);
         if before.index.0.checked_add(1) != Some(index.0) {
-            return Err(invalid("message.append.entries.index", index.0, format!("the one after {}", before.index)));
+            return Err(invalid(
+                "message.append.entries.index",
+                index.0,
+                format!("the one after {}", before.index),
+            ));
         }
         let payload = match present("message.append.entries.payload", self.payload)? {
             PayloadMirror::Noop(Nothing {}) => Payload::Noop,
             PayloadMirror::Command(bytes) => Payload::Command(super::own(bytes)),
-            PayloadMirror::Configuration(mirror) => Payload::Configuration(Arc::new((*mirror).try_into()?)),
+            PayloadMirror::Configuration(mirror) => {
+                Payload::Configuration(Arc::new((*mirror).try_into()?))
+            }
         };
         Ok(Entry { id: LogId { term, index }, payload })
     }
@@ -650,18 +719,25 @@ impl TryFrom<ConfigurationMirror> for Configuration {
         const FIELD: &str = "message.append.entries.configuration";
         for set in [&mirror.voters, &mirror.outgoing, &mirror.learners] {
             if set.len() > MEMBERS_MAX {
-                return Err(invalid(FIELD, set.len() as u64, format!("at most {MEMBERS_MAX} members in each set")));
+                return Err(invalid(
+                    FIELD,
+                    set.len() as u64,
+                    format!("at most {MEMBERS_MAX} members in each set"),
+                ));
             }
         }
         let nodes = |numbers: Vec<u64>| numbers.into_iter().map(NodeId);
-        let roles = Self::from_parts(nodes(mirror.voters), nodes(mirror.outgoing), nodes(mirror.learners));
+        let roles =
+            Self::from_parts(nodes(mirror.voters), nodes(mirror.outgoing), nodes(mirror.learners));
         let roles = roles.map_err(|error| match error {
             ConfigurationError::NoVoters => invalid(FIELD, 0, "at least one voter"),
             ConfigurationError::Duplicate(node) => invalid(FIELD, node.0, "each member once"),
         })?;
         let Some(details) = mirror.details else { return Ok(roles) };
         let count = details.members.len() as u64;
-        roles.with_details(details.try_into()?).ok_or_else(|| invalid(FIELD, count, "details of members, each once"))
+        roles
+            .with_details(details.try_into()?)
+            .ok_or_else(|| invalid(FIELD, count, "details of members, each once"))
     }
 }
 
@@ -678,13 +754,19 @@ impl TryFrom<DetailsMirror> for Details {
             }
             Ok(Detail {
                 node: NodeId(node),
-                incarnation: Incarnation(narrow("message.append.entries.configuration.details.incarnation", detail.incarnation)?),
+                incarnation: Incarnation(narrow(
+                    "message.append.entries.configuration.details.incarnation",
+                    detail.incarnation,
+                )?),
                 is_witness: detail.is_witness,
                 address: address.map(Into::into),
             })
         };
         Ok(Self {
-            latest: Incarnation(narrow("message.append.entries.configuration.details.latest", mirror.latest)?),
+            latest: Incarnation(narrow(
+                "message.append.entries.configuration.details.latest",
+                mirror.latest,
+            )?),
             members: mirror.members.into_iter().map(read).collect::<Result<_, _>>()?,
         })
     }
@@ -692,17 +774,24 @@ impl TryFrom<DetailsMirror> for Details {
 
 impl LogIdMirror {
     fn read(self, [term, index]: [&'static str; 2]) -> Result<LogId, WireError> {
-        Ok(LogId { term: Term(present(term, self.term)?), index: LogIndex(present(index, self.index)?) })
+        Ok(LogId {
+            term: Term(present(term, self.term)?),
+            index: LogIndex(present(index, self.index)?),
+        })
     }
 }
 
 impl PeerMirror {
     pub(super) fn read(self, [node, incarnation]: [&'static str; 2]) -> Result<Peer, WireError> {
-        Ok(Peer { node: NodeId(present(node, self.node)?), incarnation: Incarnation(narrow(incarnation, self.incarnation)?) })
+        Ok(Peer {
+            node: NodeId(present(node, self.node)?),
+            incarnation: Incarnation(narrow(incarnation, self.incarnation)?),
+        })
     }
 }
 
-/// Reads the term of an election, which is at least 1. Every proposed term and every entry's term is one.
+/// Reads the term of an election, which is at least 1. Every proposed term and every entry's term
+/// is one.
 fn elected(field: &'static str, term: Option<u64>) -> Result<Term, WireError> {
     match present(field, term)? {
         0 => Err(invalid(field, 0, "at least 1")),

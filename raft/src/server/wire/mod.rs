@@ -1,9 +1,10 @@
 //! Payloads: the encoding of values as bytes. The format is Protobuf, declared only in Rust.
 //! [`frame`] and [`codec`] put them into a stream.
 //!
-//! Private mirror types have the structure of the bytes. `TryFrom` is the only way from them to the engine's types, and
-//! it accepts only valid values. No field is missing or out of range, entries follow each other, and a configuration is
-//! valid. Checks that depend on a node's state are made later, by the node.
+//! Private mirror types have the structure of the bytes. `TryFrom` is the only way from them to the
+//! engine's types, and it accepts only valid values. No field is missing or out of range, entries
+//! follow each other, and a configuration is valid. Checks that depend on a node's state are made
+//! later, by the node.
 //!
 //! | rule of the format | because |
 //! | --- | --- |
@@ -39,8 +40,8 @@ use thiserror::Error;
 
 pub use hello::Hello;
 pub use message::{
-    ENTRIES_MAX, ENTRY_BYTES, ENVELOPE_BYTES, KINDS, KINDS_AT_FIRST, KINDS_WITH_CHANGES, KINDS_WITH_DETAILS,
-    KINDS_WITH_GREETINGS, KINDS_WITH_WITNESSES, MEMBERS_MAX,
+    ENTRIES_MAX, ENTRY_BYTES, ENVELOPE_BYTES, KINDS, KINDS_AT_FIRST, KINDS_WITH_CHANGES,
+    KINDS_WITH_DETAILS, KINDS_WITH_GREETINGS, KINDS_WITH_WITNESSES, MEMBERS_MAX,
 };
 pub use single::DecodeError;
 
@@ -48,8 +49,8 @@ pub(super) use client::{ReplyMirror, RequestMirror};
 pub(super) use hello::{Abilities, HelloMirror, Introduction, decode_hello};
 pub(super) use message::{MessageMirror, decode_message, kind_of};
 
-/// A payload does not match the kind of its frame. The bytes arrived as they were sent. So the sender has an error, or
-/// its release is incompatible with ours.
+/// A payload does not match the kind of its frame. The bytes arrived as they were sent. So the
+/// sender has an error, or its release is incompatible with ours.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum WireError {
     /// The payload is not Protobuf.
@@ -104,7 +105,8 @@ where
     Value::try_from(Mirror::decode(payload)?)
 }
 
-/// A payload to decode. The kept parts of a borrowed payload are copied, and those of an owned one are shared.
+/// A payload to decode. The kept parts of a borrowed payload are copied, and those of an owned one
+/// are shared.
 pub(super) trait Payload: Buf + AsRef<[u8]> + Clone {}
 
 impl<P: Buf + AsRef<[u8]> + Clone> Payload for P {}
@@ -131,10 +133,14 @@ fn invalid(field: &'static str, found: u64, expected: impl Into<String>) -> Wire
 /// A payload that is shorter than this is copied out of the receive buffer.
 const COPIED_BYTES_MAX: usize = 1_024;
 
-/// Returns a payload that may be kept for long. A short one is copied, unless it has its own memory already. Otherwise an
-/// entry of the log would keep the whole receive buffer alive.
+/// Returns a payload that may be kept for long. A short one is copied, unless it has its own memory
+/// already. Otherwise an entry of the log would keep the whole receive buffer alive.
 fn own(payload: Bytes) -> Bytes {
-    if payload.len() < COPIED_BYTES_MAX && !payload.is_unique() { Bytes::copy_from_slice(&payload) } else { payload }
+    if payload.len() < COPIED_BYTES_MAX && !payload.is_unique() {
+        Bytes::copy_from_slice(&payload)
+    } else {
+        payload
+    }
 }
 
 #[cfg(test)]

@@ -1,11 +1,12 @@
-//! Counts the elements of a message before it is decoded. Otherwise a short message could make a node allocate much
-//! memory: an empty element takes two bytes on the wire and seventy in memory.
+//! Counts the elements of a message before it is decoded. Otherwise a short message could make a
+//! node allocate much memory: an empty element takes two bytes on the wire and seventy in memory.
 //!
 //! Not here: errors in malformed bytes. The scan just ends there, and the decoder reports them.
 
 /// Counts the fields at the end of a path of field numbers, which leads through nested messages.
 ///
-/// The result is at least the number that a decoder would find. Fields inside of groups count too, although a decoder skips them.
+/// The result is at least the number that a decoder would find. Fields inside of groups count too,
+/// although a decoder skips them.
 pub(super) fn count(message: &[u8], path: &[u64]) -> usize {
     let Some((wanted, inner)) = path.split_first() else { return 1 };
     let mut rest = message;
@@ -71,15 +72,20 @@ mod tests {
         assert_eq!(count(&[two, two].concat(), &[1, 3]), 4, "parts of one message merge");
         assert_eq!(count(&two, &[2, 3]), 0);
         assert_eq!((greatest(&two), greatest(&[])), (1, 0));
-        let after_others = [&[0x09, 1, 2, 3, 4, 5, 6, 7, 8, 0x15, 1, 2, 3, 4, 0x2b, 0x2c][..], &two].concat();
+        let after_others =
+            [&[0x09, 1, 2, 3, 4, 5, 6, 7, 8, 0x15, 1, 2, 3, 4, 0x2b, 0x2c][..], &two].concat();
         assert_eq!(count(&after_others, &[1, 3]), 2);
     }
 
     #[test]
     fn the_scan_of_malformed_bytes_ends() {
-        for malformed in
-            [&[0x0a][..], &[0x0a, 5, 0x1a], &[0xff; 20], &[0x0f], &[0x0a, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1]]
-        {
+        for malformed in [
+            &[0x0a][..],
+            &[0x0a, 5, 0x1a],
+            &[0xff; 20],
+            &[0x0f],
+            &[0x0a, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1],
+        ] {
             assert_eq!(count(malformed, &[1, 3]), 0);
         }
     }

@@ -1,4 +1,5 @@
-//! One message as bytes, for the transport of a `RawNode`. `docs/without-the-driver.md` has the format.
+//! One message as bytes, for the transport of a `RawNode`. `docs/without-the-driver.md` has the
+//! format.
 //!
 //! Not here: streams, and messages in parts (`codec`).
 
@@ -26,18 +27,22 @@ pub enum DecodeError {
 }
 
 impl Message {
-    /// Encodes the message as Protobuf after a header with a checksum. Later releases read these bytes.
+    /// Encodes the message as Protobuf after a header with a checksum. Later releases read these
+    /// bytes.
     ///
     /// # Panics
     /// If the message has 4 GiB or more.
     #[must_use]
     pub fn to_bytes(&self) -> Bytes {
         let (mirror, mut bytes) = (MessageMirror::from(self), BytesMut::new());
-        frame::encode(Kind::Message, &mut bytes, mirror.encoded_len(), |mut payload| mirror.encode_raw(&mut payload));
+        frame::encode(Kind::Message, &mut bytes, mirror.encoded_len(), |mut payload| {
+            mirror.encode_raw(&mut payload)
+        });
         bytes.freeze()
     }
 
-    /// Decodes the result of one [`Self::to_bytes`]. It never panics. The checksum does not authenticate the sender.
+    /// Decodes the result of one [`Self::to_bytes`]. It never panics. The checksum does not
+    /// authenticate the sender.
     ///
     /// # Errors
     /// See [`DecodeError`]. A message with more than 65,536 entries is invalid.
@@ -46,12 +51,22 @@ impl Message {
             FrameError::Version { found, supported } if found > supported => DecodeError::Newer,
             other => DecodeError::Damaged(other.to_string()),
         })?;
-        let Some((kind, payload)) = frame.filter(|(_, payload)| HEADER_LEN + payload.len() == bytes.len()) else {
-            return Err(DecodeError::Damaged(format!("found {} bytes, expected exactly one frame", bytes.len())));
+        let Some((kind, payload)) =
+            frame.filter(|(_, payload)| HEADER_LEN + payload.len() == bytes.len())
+        else {
+            return Err(DecodeError::Damaged(format!(
+                "found {} bytes, expected exactly one frame",
+                bytes.len()
+            )));
         };
         if kind != Kind::Message {
-            return Err(DecodeError::Invalid(format!("found a frame of kind {}, expected a message", kind as u8)));
+            return Err(DecodeError::Invalid(format!(
+                "found a frame of kind {}, expected a message",
+                kind as u8
+            )));
         }
-        decode_message(payload).map_err(|error| DecodeError::Invalid(error.to_string()))?.ok_or(DecodeError::Newer)
+        decode_message(payload)
+            .map_err(|error| DecodeError::Invalid(error.to_string()))?
+            .ok_or(DecodeError::Newer)
     }
 }

@@ -1,4 +1,5 @@
-//! A [`Status`] as bytes, in the fields of [`crate::greeting::fields`]. A later release may add fields at the end.
+//! A [`Status`] as bytes, in the fields of [`crate::greeting::fields`]. A later release may add
+//! fields at the end.
 
 use std::time::Duration;
 
@@ -11,7 +12,8 @@ use crate::status::{Breaker, Gossip, Kind, Member, Problem, ProblemKind, Status}
 use crate::types::{ClusterId, LogIndex, NodeId, Term};
 
 /// The order gives the numbers on the wire.
-const ROLES: [RoleKind; 4] = [RoleKind::Follower, RoleKind::PreCandidate, RoleKind::Candidate, RoleKind::Leader];
+const ROLES: [RoleKind; 4] =
+    [RoleKind::Follower, RoleKind::PreCandidate, RoleKind::Candidate, RoleKind::Leader];
 const KINDS: [Kind; 3] = [Kind::Voter, Kind::Learner, Kind::Witness];
 const BREAKERS: [Breaker; 3] = [Breaker::Closed, Breaker::Open, Breaker::HalfOpen];
 
@@ -19,12 +21,21 @@ const BREAKERS: [Breaker; 3] = [Breaker::Closed, Breaker::Open, Breaker::HalfOpe
 const PROBLEMS_MAX: usize = 256;
 
 pub(super) fn encode(status: &Status) -> Bytes {
-    let number = |to: &mut Writer, number: Option<u64>| to.optional(number, |to, number| _ = to.number(number));
+    let number = |to: &mut Writer, number: Option<u64>| {
+        to.optional(number, |to, number| _ = to.number(number))
+    };
     let text = |to: &mut Writer, text: &Option<String>| to.optional(text.as_deref(), Writer::text);
     let mut fields = Writer::default();
     let to = &mut fields;
-    to.number(status.cluster.0).number(status.id.0).number(status.term.0).number(status.is_removed.into()).id(status.snapshot);
-    to.number(status.first_index.0).number(status.last_index.0).number(status.commit_index.0).number(status.applied_index.0);
+    to.number(status.cluster.0)
+        .number(status.id.0)
+        .number(status.term.0)
+        .number(status.is_removed.into())
+        .id(status.snapshot);
+    to.number(status.first_index.0)
+        .number(status.last_index.0)
+        .number(status.commit_index.0)
+        .number(status.applied_index.0);
     number(to, status.role.map(|role| role as u64));
     number(to, status.leader.map(|leader| leader.0));
     number(to, status.snapshot_bytes_done);
@@ -33,17 +44,27 @@ pub(super) fn encode(status: &Status) -> Bytes {
         to.number(member.id.0).number(member.kind as u64);
         text(to, &member.address);
         number(to, member.lag);
-        number(to, member.last_contact.map(|span| u64::try_from(span.as_nanos()).unwrap_or(u64::MAX)));
+        number(
+            to,
+            member.last_contact.map(|span| u64::try_from(span.as_nanos()).unwrap_or(u64::MAX)),
+        );
         number(to, member.breaker.map(|breaker| breaker as u64));
         number(to, member.differs_at.map(|index| index.0));
     });
     to.list(&status.problems, |to, problem| to.number(problem.kind as u64).text(&problem.text));
-    for field in [status.version.map(u64::from), status.cluster_version.map(u64::from), status.origin, status.start] {
+    for field in [
+        status.version.map(u64::from),
+        status.cluster_version.map(u64::from),
+        status.origin,
+        status.start,
+    ] {
         number(to, field);
     }
     to.number(status.gossip.writes_second_format.into());
     number(to, status.gossip.compare_at.map(|index| index.0));
-    to.optional(status.gossip.sample, |to, (index, fingerprint)| _ = to.number(index.0).number(fingerprint));
+    to.optional(status.gossip.sample, |to, (index, fingerprint)| {
+        _ = to.number(index.0).number(fingerprint)
+    });
     if let Some(voters) = status.gossip.voters {
         number(to, Some(voters as u64));
     }
@@ -97,7 +118,11 @@ fn decode_rest(from: &mut Reader, status: Status) -> Option<Status> {
             writes_second_format: from.number()? != 0,
             compare_at: from.optional(Reader::number)?.map(LogIndex),
             sample: from.optional(|from| Some((LogIndex(from.number()?), from.number()?)))?,
-            voters: if from.is_at_end() { None } else { from.optional(|from| from.number()?.try_into().ok())? },
+            voters: if from.is_at_end() {
+                None
+            } else {
+                from.optional(|from| from.number()?.try_into().ok())?
+            },
         },
         ..status
     })
@@ -156,7 +181,10 @@ mod tests {
                 ..Status::default()
             };
             let mut status = Status {
-                problems: ProblemKind::ALL.iter().map(|&kind| Problem { kind, text: kind.name().into() }).collect(),
+                problems: ProblemKind::ALL
+                    .iter()
+                    .map(|&kind| Problem { kind, text: kind.name().into() })
+                    .collect(),
                 version: Some(15),
                 cluster_version: Some(16),
                 origin: Some(17),
@@ -170,7 +198,10 @@ mod tests {
                 ..older.clone()
             };
             let bytes = encode(&status);
-            assert_eq!(Vec::from_iter((0..bytes.len()).filter_map(|len| decode(bytes.slice(..len)))), [older]);
+            assert_eq!(
+                Vec::from_iter((0..bytes.len()).filter_map(|len| decode(bytes.slice(..len)))),
+                [older]
+            );
             assert_eq!(decode(bytes).as_ref(), Some(&status));
             status.gossip.voters = Some(22);
             assert_eq!(decode(encode(&status)), Some(status));

@@ -1,12 +1,14 @@
-//! The start of a node whose log is in a [`LogStore`](super::LogStore). It is a state machine with one operation at a time.
+//! The start of a node whose log is in a [`LogStore`](super::LogStore). It is a state machine with
+//! one operation at a time.
 //!
 //! ```text
 //! list the folder -> read the state -+- none, and a log may begin -> write the first state -+-> tidy the folder -> recovered
 //!                                    +- one of this node --------> read all records --------+
 //! ```
 //!
-//! The folder and the store belong together. The [marker](MARKER) is made after the first state and before any other batch. So a
-//! marker proves that there was a state, and a batch proves that there was a marker. A start that is refused changes nothing.
+//! The folder and the store belong together. The [marker](MARKER) is made after the first state and
+//! before any other batch. So a marker proves that there was a state, and a batch proves that there
+//! was a marker. A start that is refused changes nothing.
 
 use std::collections::VecDeque;
 use std::io;
@@ -72,10 +74,15 @@ impl Opening {
         for (file, _) in &files {
             match Owner::of(file) {
                 Owner::Segment(_) => {
-                    let cause = format!("found {file}, expected no segment beside a log store; start the node without the store");
+                    let cause = format!(
+                        "found {file}, expected no segment beside a log store; start the node \
+                         without the store"
+                    );
                     return Err(Stop::new("the folder was used with the built-in log", cause));
                 }
-                Owner::Unknown if &*file.0 != MARKER => return Err(StoreError::UnknownFile { file: file.clone() }.into()),
+                Owner::Unknown if &*file.0 != MARKER => {
+                    return Err(StoreError::UnknownFile { file: file.clone() }.into());
+                }
                 _ => {}
             }
         }
@@ -91,38 +98,56 @@ impl Opening {
     fn begin(&mut self) -> Result<Next, Stop> {
         let Identity { cluster, me } = self.options.identity;
         let missing = Stop::from(StoreError::NoLog { cluster, me });
-        let is_of_a_log =
-            |file: &FileName| matches!(Owner::of(file), Owner::Snapshot(_) | Owner::SnapshotAside(_) | Owner::Unknown);
+        let is_of_a_log = |file: &FileName| {
+            matches!(Owner::of(file), Owner::Snapshot(_) | Owner::SnapshotAside(_) | Owner::Unknown)
+        };
         if let Some((file, _)) = self.files.iter().find(|(file, _)| is_of_a_log(file)) {
-            let cause = format!("found an empty log store, expected the log that belongs to {file}");
+            let cause =
+                format!("found an empty log store, expected the log that belongs to {file}");
             return Err(Stop { cause, ..missing });
         }
         if !self.options.initialize {
             let cause = format!(
-                "{PLACE} is empty: found no log, expected that of node {} of cluster {cluster}, or a first start",
+                "{PLACE} is empty: found no log, expected that of node {} of cluster {cluster}, or \
+                 a first start",
                 me.node
             );
             return Err(Stop { cause, ..missing });
         }
         self.doing = "writing the first state";
-        Ok(Next::Store(LogOp(Call::Write(LogBatch { records: Vec::new(), state: self.state.encode(), kept: self.state.kept() }))))
+        Ok(Next::Store(LogOp(Call::Write(LogBatch {
+            records: Vec::new(),
+            state: self.state.encode(),
+            kept: self.state.kept(),
+        }))))
     }
 
     fn take_state(&mut self, bytes: &Bytes) -> Result<Next, Stop> {
         let state = State::decode(bytes)?;
         let (file, found, expected) = (PLACE.into(), state.owner, self.options.identity);
         if found.cluster != expected.cluster {
-            return Err(StoreError::WrongCluster { file, found: found.cluster, expected: expected.cluster }.into());
+            return Err(StoreError::WrongCluster {
+                file,
+                found: found.cluster,
+                expected: expected.cluster,
+            }
+            .into());
         }
         if found.me != expected.me {
-            return Err(StoreError::WrongNode { file, found: found.me, expected: expected.me }.into());
+            return Err(
+                StoreError::WrongNode { file, found: found.me, expected: expected.me }.into()
+            );
         }
         if state.batches > 0 && !self.has(&MARKER.into()) {
-            let cause =
-                format!("found a log store in use and a folder without {MARKER}, expected the folder that was used with it");
+            let cause = format!(
+                "found a log store in use and a folder without {MARKER}, expected the folder that \
+                 was used with it"
+            );
             return Err(Stop::new("the folder does not belong to the log store", cause));
         }
-        let published = SnapshotHeader::decode(&state.snapshot).ok().filter(|header| header.last.index >= state.purged.index);
+        let published = SnapshotHeader::decode(&state.snapshot)
+            .ok()
+            .filter(|header| header.last.index >= state.purged.index);
         self.recovered = Recovered {
             hard_state: state.hard_state,
             purged: state.purged,
@@ -139,7 +164,9 @@ impl Opening {
         for entry in decode_records(log.last().index.0 + 1..self.state.kept().end, records)? {
             let (LogId { term, index }, before) = (entry.id, log.last().term);
             if term < before {
-                return Err(Stop::damaged(format!("found term {term} at index {index}, expected at least {before}")));
+                return Err(Stop::damaged(format!(
+                    "found term {term} at index {index}, expected at least {before}"
+                )));
             }
             log.take(entry);
             log.evict(index, self.options.cache_bytes);
@@ -157,7 +184,8 @@ impl Opening {
         self.change()
     }
 
-    /// Removes unfinished files, and makes the names of the others durable, as a [recovery](crate::store::recovery) does.
+    /// Removes unfinished files, and makes the names of the others durable, as a
+    /// [recovery](crate::store::recovery) does.
     fn plan_changes(&mut self) {
         let certain = self.recovered.published.as_ref().map(|header| header.last);
         let bring_back = |last| DiskOp::Rename { from: aside_name(last), to: file_name(last) };
@@ -166,7 +194,10 @@ impl Opening {
                 Owner::Snapshot(last) => {
                     self.recovered.snapshots.push((last, bytes));
                     if Some(last) > certain {
-                        self.changes.extend([DiskOp::Rename { from: file, to: aside_name(last) }, bring_back(last)]);
+                        self.changes.extend([
+                            DiskOp::Rename { from: file, to: aside_name(last) },
+                            bring_back(last),
+                        ]);
                     }
                 }
                 Owner::SnapshotAside(last) if !self.has(&file_name(last)) => {
@@ -174,14 +205,22 @@ impl Opening {
                     self.changes.push_back(bring_back(last));
                 }
                 Owner::PartOfSnapshot(last) => self.recovered.snapshot_parts.push((last, bytes)),
-                Owner::Unfinished(_) | Owner::Reserve | Owner::UnfinishedSnapshot(_) | Owner::SnapshotAside(_) => {
+                Owner::Unfinished(_)
+                | Owner::Reserve
+                | Owner::UnfinishedSnapshot(_)
+                | Owner::SnapshotAside(_) => {
                     self.changes.push_front(DiskOp::Remove { file });
                 }
-                Owner::Segment(_) | Owner::Foreign | Owner::Hidden | Owner::Identity | Owner::Unknown => {}
+                Owner::Segment(_)
+                | Owner::Foreign
+                | Owner::Hidden
+                | Owner::Identity
+                | Owner::Unknown => {}
             }
         }
         if self.state.batches == 0 {
-            // An earlier start may have failed to sync the marker's name, and then no later sync makes it durable.
+            // An earlier start may have failed to sync the marker's name, and then no later sync
+            // makes it durable.
             if self.has(&MARKER.into()) {
                 self.changes.push_back(DiskOp::Remove { file: MARKER.into() });
             }
@@ -191,8 +230,12 @@ impl Opening {
     }
 
     fn change(&mut self) -> Next {
-        let done =
-            || Next::Done(Box::new((OutsideLog::new(std::mem::take(&mut self.state)), std::mem::take(&mut self.recovered))));
+        let done = || {
+            Next::Done(Box::new((
+                OutsideLog::new(std::mem::take(&mut self.state)),
+                std::mem::take(&mut self.recovered),
+            )))
+        };
         self.changes.pop_front().map_or_else(done, Next::Disk)
     }
 }

@@ -24,11 +24,21 @@ pub(crate) struct Export<'a> {
 
 impl<'a> Export<'a> {
     /// Begins the log in an empty folder.
-    pub fn begin(store: &'a mut dyn LogStore, boot: BootNumber, new: &mut Execute<'_>) -> io::Result<Self> {
-        let state = store.state()?.ok_or_else(|| io::Error::other("found an empty log store, expected that of a member"))?;
+    pub fn begin(
+        store: &'a mut dyn LogStore,
+        boot: BootNumber,
+        new: &mut Execute<'_>,
+    ) -> io::Result<Self> {
+        let state = store.state()?.ok_or_else(|| {
+            io::Error::other("found an empty log store, expected that of a member")
+        })?;
         let state = State::decode(&state).map_err(invalid)?;
         let options = Options { initialize: true, ..Options::new(state.owner) };
-        Ok(Self { store, state, wal: BlockingWal::boot(options, boot, new).map_err(io::Error::other)?.0 })
+        Ok(Self {
+            store,
+            state,
+            wal: BlockingWal::boot(options, boot, new).map_err(io::Error::other)?.0,
+        })
     }
 
     /// Writes the vote and all entries. They are durable on return.
@@ -36,14 +46,18 @@ impl<'a> Export<'a> {
         let Self { store, state, mut wal } = self;
         if state.purged.index.0 > 0 {
             // The trailing entries stay, so an older snapshot can stand in for a damaged one.
-            let header =
-                SnapshotHeader { last: state.purged, ..SnapshotHeader::decode(&state.snapshot).map_err(io::Error::other)? };
-            wal.write(new, |wal, id| wal.publish(id, header.last, header.encode().into())).map_err(io::Error::other)?;
+            let header = SnapshotHeader {
+                last: state.purged,
+                ..SnapshotHeader::decode(&state.snapshot).map_err(io::Error::other)?
+            };
+            wal.write(new, |wal, id| wal.publish(id, header.last, header.encode().into()))
+                .map_err(io::Error::other)?;
         }
         wal.persist(Persist::HardState(state.hard_state), new).map_err(io::Error::other)?;
         let mut unread = state.kept();
         while !unread.is_empty() {
-            let entries = decode_records(unread.clone(), &store.read(unread.clone(), BATCH_BYTES)?).map_err(invalid)?;
+            let entries = decode_records(unread.clone(), &store.read(unread.clone(), BATCH_BYTES)?)
+                .map_err(invalid)?;
             unread.start += entries.len() as u64;
             wal.persist(Persist::Append(entries.into()), new).map_err(io::Error::other)?;
         }

@@ -27,7 +27,9 @@ use super::Stop;
 use crate::checksum::crc32c;
 use crate::entry::{Entry, HardState, Payload};
 use crate::store::configuration::decode_configuration;
-use crate::store::format::{KIND_COMMAND, KIND_CONFIGURATION, KIND_NOOP, NUMBERS_END, u32_at, u64_at};
+use crate::store::format::{
+    KIND_COMMAND, KIND_CONFIGURATION, KIND_NOOP, NUMBERS_END, u32_at, u64_at,
+};
 use crate::store::writer::payload_of;
 use crate::store::{Identity, StoreError};
 use crate::types::{ClusterId, Incarnation, LogId, LogIndex, NodeId, Peer, Term};
@@ -57,10 +59,21 @@ impl State {
     }
 
     pub fn encode(&self) -> Bytes {
-        let Self { owner: Identity { cluster, me }, batches, hard_state: HardState { term, vote }, purged, last, .. } = *self;
+        let Self {
+            owner: Identity { cluster, me },
+            batches,
+            hard_state: HardState { term, vote },
+            purged,
+            last,
+            ..
+        } = *self;
         let owner = [cluster.0, me.node.0, me.incarnation.0.into()];
         let vote = [term.0, vote.is_some().into(), vote.unwrap_or_default().0];
-        let numbers = owner.into_iter().chain([batches]).chain(vote).chain([purged.index.0, purged.term.0, last.0]);
+        let numbers = owner.into_iter().chain([batches]).chain(vote).chain([
+            purged.index.0,
+            purged.term.0,
+            last.0,
+        ]);
         let mut bytes = [[0; 4], VERSION.to_le_bytes()].concat();
         bytes.extend(numbers.flat_map(u64::to_le_bytes));
         bytes.extend_from_slice(&self.snapshot);
@@ -68,11 +81,20 @@ impl State {
     }
 
     pub fn decode(bytes: &Bytes) -> Result<Self, Stop> {
-        let damaged =
-            || Stop::damaged(format!("found a state of {} bytes that no node wrote, expected the last one", bytes.len()));
+        let damaged = || {
+            Stop::damaged(format!(
+                "found a state of {} bytes that no node wrote, expected the last one",
+                bytes.len()
+            ))
+        };
         let version = if is_intact(bytes, 8) { u32_at(bytes, 4) } else { 0 };
         if version > VERSION {
-            return Err(StoreError::NewerVersion { file: PLACE.into(), found: version, supported: VERSION }.into());
+            return Err(StoreError::NewerVersion {
+                file: PLACE.into(),
+                found: version,
+                supported: VERSION,
+            }
+            .into());
         }
         if version != VERSION || bytes.len() < STATE_BYTES {
             return Err(damaged());
@@ -82,12 +104,16 @@ impl State {
         let state = Self {
             owner: Identity { cluster: ClusterId(number(8)), me },
             batches: number(32),
-            hard_state: HardState { term: Term(number(40)), vote: (number(48) == 1).then(|| NodeId(number(56))) },
+            hard_state: HardState {
+                term: Term(number(40)),
+                vote: (number(48) == 1).then(|| NodeId(number(56))),
+            },
             purged: LogId::new(number(72), number(64)),
             last: LogIndex(number(80)),
             snapshot: bytes.slice(STATE_BYTES..),
         };
-        let is_sound = [32, 40, 72, 80].into_iter().all(|at| number(at) < NUMBERS_END) && state.purged.index <= state.last;
+        let is_sound = [32, 40, 72, 80].into_iter().all(|at| number(at) < NUMBERS_END)
+            && state.purged.index <= state.last;
         if is_sound { Ok(state) } else { Err(damaged()) }
     }
 }
@@ -95,32 +121,52 @@ impl State {
 pub(super) fn encode_record(entry: &Entry) -> Bytes {
     let mut scratch = Vec::new();
     let (kind, payload) = payload_of(entry, &mut scratch);
-    sealed([&[0; 4][..], &entry.id.index.0.to_le_bytes(), &entry.id.term.0.to_le_bytes(), &[kind], payload].concat())
+    sealed(
+        [
+            &[0; 4][..],
+            &entry.id.index.0.to_le_bytes(),
+            &entry.id.term.0.to_le_bytes(),
+            &[kind],
+            payload,
+        ]
+        .concat(),
+    )
 }
 
 /// Reads the records that a store has returned for some indexes. There must be at least one.
 pub(super) fn decode_records(indexes: Range<u64>, records: &[Bytes]) -> Result<Vec<Entry>, Stop> {
     let (first, last) = (indexes.start, indexes.end - 1);
     if records.is_empty() {
-        return Err(Stop::damaged(format!("found no record at index {first}, expected all up to index {last}")));
+        return Err(Stop::damaged(format!(
+            "found no record at index {first}, expected all up to index {last}"
+        )));
     }
     indexes.zip(records).map(|(index, record)| decode_record(index, record)).collect()
 }
 
 fn decode_record(index: u64, record: &Bytes) -> Result<Entry, Stop> {
-    let damaged = || Stop::damaged(format!("found a damaged record at index {index}, expected the bytes that were written"));
+    let damaged = || {
+        Stop::damaged(format!(
+            "found a damaged record at index {index}, expected the bytes that were written"
+        ))
+    };
     if !is_intact(record, RECORD_BYTES) || u64_at(record, 12) >= NUMBERS_END {
         return Err(damaged());
     }
     let id = LogId::new(u64_at(record, 12), u64_at(record, 4));
     if id.index.0 != index {
-        return Err(Stop::damaged(format!("found the record of index {}, expected that of index {index}", id.index)));
+        return Err(Stop::damaged(format!(
+            "found the record of index {}, expected that of index {index}",
+            id.index
+        )));
     }
     let payload = record.slice(RECORD_BYTES..);
     let payload = match record[RECORD_BYTES - 1] {
         KIND_NOOP => Payload::Noop,
         KIND_COMMAND => Payload::Command(payload),
-        KIND_CONFIGURATION => Payload::Configuration(decode_configuration(&payload, 0).map_err(|_| damaged())?.into()),
+        KIND_CONFIGURATION => {
+            Payload::Configuration(decode_configuration(&payload, 0).map_err(|_| damaged())?.into())
+        }
         _ => return Err(damaged()),
     };
     Ok(Entry { id, payload })
@@ -143,7 +189,10 @@ mod tests {
 
     fn state() -> State {
         State {
-            owner: Identity { cluster: ClusterId(1), me: Peer { node: NodeId(2), incarnation: Incarnation(3) } },
+            owner: Identity {
+                cluster: ClusterId(1),
+                me: Peer { node: NodeId(2), incarnation: Incarnation(3) },
+            },
             batches: 4,
             hard_state: HardState { term: Term(9), vote: Some(NodeId(0)) },
             purged: LogId::new(5, 6),
@@ -158,8 +207,13 @@ mod tests {
 
     /// Each way to flip one bit, or to cut the end off.
     fn damaged(bytes: &Bytes) -> impl Iterator<Item = Bytes> {
-        let flipped =
-            |bit: usize| bytes.iter().enumerate().map(|(at, byte)| byte ^ u8::from(at == bit / 8) << (bit % 8)).collect();
+        let flipped = |bit: usize| {
+            bytes
+                .iter()
+                .enumerate()
+                .map(|(at, byte)| byte ^ u8::from(at == bit / 8) << (bit % 8))
+                .collect()
+        };
         (0..bytes.len() * 8).map(flipped).chain((0..bytes.len()).map(|len| bytes.slice(..len)))
     }
 

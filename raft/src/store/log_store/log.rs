@@ -1,7 +1,9 @@
-//! An open log in a [`LogStore`](super::LogStore): its queue, the batch in flight, and the entries to read back.
+//! An open log in a [`LogStore`](super::LogStore): its queue, the batch in flight, and the entries
+//! to read back.
 //!
-//! A truncation or a purge is a batch of its own. So no batch replaces a record that the state before it counts, and a crash in the
-//! middle of a batch loses nothing. The store gets its calls in their order, so a read finds all that was handed out before it.
+//! A truncation or a purge is a batch of its own. So no batch replaces a record that the state
+//! before it counts, and a crash in the middle of a batch loses nothing. The store gets its calls
+//! in their order, so a read finds all that was handed out before it.
 //!
 //! Not here: the ids of operations ([`crate::store::wal`]).
 
@@ -32,7 +34,14 @@ pub(in crate::store) struct OutsideLog {
 
 impl OutsideLog {
     pub(super) const fn new(state: State) -> Self {
-        Self { state, queue: VecDeque::new(), writing: None, wanted: VecDeque::new(), reading: None, written_bytes: 0 }
+        Self {
+            state,
+            queue: VecDeque::new(),
+            writing: None,
+            wanted: VecDeque::new(),
+            reading: None,
+            written_bytes: 0,
+        }
     }
 
     /// The number of durable batches since the log began.
@@ -42,7 +51,8 @@ impl OutsideLog {
 
     /// Requests an entry.
     pub fn want(&mut self, index: LogIndex) {
-        let is_noted = self.wanted.contains(&index) || self.reading.is_some_and(|(first, _)| first == index.0);
+        let is_noted =
+            self.wanted.contains(&index) || self.reading.is_some_and(|(first, _)| first == index.0);
         if !is_noted && self.wanted.len() < WANTED_MAX {
             self.wanted.push_back(index);
         }
@@ -53,9 +63,13 @@ impl OutsideLog {
         if self.writing.is_some() {
             return None;
         }
-        let is_alone = |item: &Item| matches!(item, Item::Purge { .. } | Item::Persist(Persist::Truncate { .. }));
+        let is_alone = |item: &Item| {
+            matches!(item, Item::Purge { .. } | Item::Persist(Persist::Truncate { .. }))
+        };
         let (state, mut records, before) = (&mut self.state, Vec::new(), self.written_bytes);
-        while let Some((id, item)) = self.queue.pop_front_if(|(_, item)| self.writing.is_none() || !is_alone(item)) {
+        while let Some((id, item)) =
+            self.queue.pop_front_if(|(_, item)| self.writing.is_none() || !is_alone(item))
+        {
             self.writing = Some(id);
             match &item {
                 Item::Persist(Persist::HardState(hard_state)) => state.hard_state = *hard_state,
@@ -68,9 +82,12 @@ impl OutsideLog {
                         records.push(record);
                     }
                 }
-                Item::Persist(Persist::Truncate { last }) => state.last = state.last.min(*last).max(state.purged.index),
+                Item::Persist(Persist::Truncate { last }) => {
+                    state.last = state.last.min(*last).max(state.purged.index)
+                }
                 Item::Purge { through, snapshot } if through.index >= state.purged.index => {
-                    (state.purged, state.last, state.snapshot) = (*through, state.last.max(through.index), snapshot.clone());
+                    (state.purged, state.last, state.snapshot) =
+                        (*through, state.last.max(through.index), snapshot.clone());
                 }
                 Item::Purge { .. } => {}
             }
@@ -115,6 +132,10 @@ impl OutsideLog {
             return Err(StoreError::UnexpectedReply { doing }.into());
         };
         let entries = decode_records(first..end, &records)?.into_iter();
-        Ok(StoreEvent::Fetched(entries.map(|entry| StoredEntry { id: entry.id, payload: Some(entry.payload) }).collect()))
+        Ok(StoreEvent::Fetched(
+            entries
+                .map(|entry| StoredEntry { id: entry.id, payload: Some(entry.payload) })
+                .collect(),
+        ))
     }
 }

@@ -1,8 +1,9 @@
 //! A user's own store for the log and the vote, in the place of the segments.
 //!
-//! The store keeps opaque bytes: one *record* for each entry, and one *state*. The state has the owner, term and vote, and the range
-//! of the records that count. So the write of the state commits a batch, and a store needs no transactions. The node checks all
-//! that it reads. It performs no I/O here either: it hands out a [`LogOp`], and a driver runs it.
+//! The store keeps opaque bytes: one *record* for each entry, and one *state*. The state has the
+//! owner, term and vote, and the range of the records that count. So the write of the state commits
+//! a batch, and a store needs no transactions. The node checks all that it reads. It performs no
+//! I/O here either: it hands out a [`LogOp`], and a driver runs it.
 //!
 //! Not here: the stores themselves and the check of the contract (`server::stores`).
 //! Read next: `format` for the bytes, `boot` for a start, `log` for batches and reads.
@@ -23,10 +24,12 @@ use bytes::Bytes;
 use super::StoreError;
 use crate::process::DiskError;
 
-/// The name of an empty file in a folder whose log is in a [`LogStore`]. The built-in log of every release refuses it as unknown.
+/// The name of an empty file in a folder whose log is in a [`LogStore`]. The built-in log of every
+/// release refuses it as unknown.
 pub(crate) const MARKER: &str = "log-store.v1";
 
-/// A store for one node's log and vote. Calls come one after the other, and may block. An error or a panic halts the node.
+/// A store for one node's log and vote. Calls come one after the other, and may block. An error or
+/// a panic halts the node.
 ///
 /// A store that was opened again must return only data that are durable.
 pub trait LogStore: Send + 'static {
@@ -36,8 +39,9 @@ pub trait LogStore: Send + 'static {
     /// If it cannot be read. That must not look like an empty store.
     fn state(&mut self) -> io::Result<Option<Bytes>>;
 
-    /// The records at these indexes, in order. The range is not empty, and the last batch has [kept](LogBatch::kept) all of it.
-    /// The list may end after any record. It must end once the records have `bytes_max` bytes together.
+    /// The records at these indexes, in order. The range is not empty, and the last batch has
+    /// [kept](LogBatch::kept) all of it. The list may end after any record. It must end once the
+    /// records have `bytes_max` bytes together.
     ///
     /// # Errors
     /// If they cannot be read.
@@ -47,9 +51,11 @@ pub trait LogStore: Send + 'static {
     ///
     /// 1. Put the [records](LogBatch::records), in the place of any others with the same indexes.
     /// 2. Replace the [state](LogBatch::state), atomically.
-    /// 3. Remove the records that are not [kept](LogBatch::kept). A store may put this off, and remove whole files later.
+    /// 3. Remove the records that are not [kept](LogBatch::kept). A store may put this off, and
+    ///    remove whole files later.
     ///
-    /// No step may become durable before an earlier one. One transaction for all of them is the simplest way.
+    /// No step may become durable before an earlier one. One transaction for all of them is the
+    /// simplest way.
     ///
     /// # Errors
     /// If a step fails. The batch is not tried again.
@@ -82,14 +88,19 @@ pub struct LogBatch {
 impl LogBatch {
     /// The first batch of a log that begins after a snapshot.
     #[cfg(feature = "driver")]
-    pub(crate) fn after_snapshot(owner: super::Identity, header: &super::snapshot::SnapshotHeader) -> Self {
+    pub(crate) fn after_snapshot(
+        owner: super::Identity,
+        header: &super::snapshot::SnapshotHeader,
+    ) -> Self {
         let (purged, snapshot) = (header.last, header.encode().into());
         let hard_state = crate::entry::HardState { term: purged.term.next(), vote: None };
-        let state = format::State { owner, batches: 1, hard_state, purged, last: purged.index, snapshot };
+        let state =
+            format::State { owner, batches: 1, hard_state, purged, last: purged.index, snapshot };
         Self { records: Vec::new(), state: state.encode(), kept: state.kept() }
     }
 
-    /// The new records with their indexes. They follow the last record that the batch before has kept. There may be none.
+    /// The new records with their indexes. They follow the last record that the batch before has
+    /// kept. There may be none.
     pub fn records(&self) -> impl Iterator<Item = (u64, &Bytes)> {
         (self.kept.end - self.records.len() as u64..).zip(&self.records)
     }
@@ -100,7 +111,8 @@ impl LogBatch {
         &self.state
     }
 
-    /// The indexes of the records that are needed from now on. The range may be empty, and may begin beyond all earlier records.
+    /// The indexes of the records that are needed from now on. The range may be empty, and may
+    /// begin beyond all earlier records.
     #[must_use]
     pub fn kept(&self) -> Range<u64> {
         self.kept.clone()
@@ -164,7 +176,10 @@ impl LogOp {
 /// Runs a user's code, and turns its panic into an error.
 pub(crate) fn without_panic<T>(work: impl FnOnce() -> T) -> io::Result<T> {
     catch_unwind(AssertUnwindSafe(work)).map_err(|panic: Box<dyn Any + Send>| {
-        let text = panic.downcast_ref::<&str>().copied().or_else(|| panic.downcast_ref::<String>().map(String::as_str));
+        let text = panic
+            .downcast_ref::<&str>()
+            .copied()
+            .or_else(|| panic.downcast_ref::<String>().map(String::as_str));
         io::Error::other(format!("it panicked: {}", text.unwrap_or("no message")))
     })
 }
@@ -182,7 +197,11 @@ pub(crate) struct Stop {
 
 impl Stop {
     fn new(reason: &'static str, cause: String) -> Self {
-        Self { reason, cause, error: StoreError::Disk { doing: "using the log store", error: DiskError::Io } }
+        Self {
+            reason,
+            cause,
+            error: StoreError::Disk { doing: "using the log store", error: DiskError::Io },
+        }
     }
 
     fn failed(doing: &str, error: &io::Error) -> Self {

@@ -1,11 +1,13 @@
 //! A copy of the log's last frame, kept beside the log while that frame is written again.
 //!
-//! If the power fails during an overwrite, the old bytes may turn into garbage, even if the new ones are the same. So
-//! acknowledged bytes are first saved in a file of their own (InnoDB calls this a doublewrite buffer).
+//! If the power fails during an overwrite, the old bytes may turn into garbage, even if the new
+//! ones are the same. So acknowledged bytes are first saved in a file of their own (InnoDB calls
+//! this a doublewrite buffer).
 //!
-//! The file is named like an unfinished segment, and every release treats it as one. It begins with a sector in the layout of a
-//! segment's header, which tells the frame's place. Then follows the frame as it is in the log. In the header, `previous` is the
-//! segment, `chain` and `sequence` are those of the frame, and `file_bytes` is the offset up to which zeros belong after it.
+//! The file is named like an unfinished segment, and every release treats it as one. It begins with
+//! a sector in the layout of a segment's header, which tells the frame's place. Then follows the
+//! frame as it is in the log. In the header, `previous` is the segment, `chain` and `sequence` are
+//! those of the frame, and `file_bytes` is the offset up to which zeros belong after it.
 //!
 //! Not here: the moments when it is written and needed ([`super::ending`]).
 
@@ -46,10 +48,19 @@ pub(super) enum Says {
 }
 
 impl Backup {
-    /// A backup of the frame at a position. The id is that of no segment, and gives the file its name.
+    /// A backup of the frame at a position. The id is that of no segment, and gives the file its
+    /// name.
     pub(super) fn new(id: SegmentId, at: &Cursor, frame: Bytes, zeros_to: u64) -> Self {
         let Cursor { chain, sequence, .. } = *at;
-        Self { file: id.unfinished_name(), frame, zeros_to, is_damaged: false, boot: id.boot(), chain, sequence }
+        Self {
+            file: id.unfinished_name(),
+            frame,
+            zeros_to,
+            is_damaged: false,
+            boot: id.boot(),
+            chain,
+            sequence,
+        }
     }
 
     /// The operations that make its content durable. Its name needs a sync of the folder.
@@ -62,15 +73,22 @@ impl Backup {
             file_bytes: self.zeros_to,
             ..*newest
         };
-        // One write for both parts: the loss of a misdirected write is noticed only if something is after it.
+        // One write for both parts: the loss of a misdirected write is noticed only if something is
+        // after it.
         let bytes = [&header.encode()[..], &self.frame].concat().into();
         let file = || self.file.clone();
-        [DiskOp::Create { file: file() }, DiskOp::Write { file: file(), offset: 0, bytes }, DiskOp::Sync { file: file() }]
+        [
+            DiskOp::Create { file: file() },
+            DiskOp::Write { file: file(), offset: 0, bytes },
+            DiskOp::Sync { file: file() },
+        ]
     }
 
     /// Reads the beginning of a file that is not a segment.
     pub(super) fn read(file: &FileName, bytes: &Bytes, newest: &FileHeader) -> Says {
-        let Some((sector, frame)) = bytes.split_first_chunk::<SECTOR_BYTES>() else { return Says::Nothing };
+        let Some((sector, frame)) = bytes.split_first_chunk::<SECTOR_BYTES>() else {
+            return Says::Nothing;
+        };
         let Ok(header) = FileHeader::decode(sector) else { return Says::Nothing };
         if header.previous != newest.segment.unique || header.identity != newest.identity {
             return Says::Nothing;
@@ -85,7 +103,15 @@ impl Backup {
             Step::Complete(Frame { len, .. }) | Step::Damaged(Frame { len, written: true, .. }) => {
                 let end = SECTOR_BYTES + usize::try_from(len).expect("it is in memory");
                 let frame = bytes.slice(SECTOR_BYTES..end);
-                Says::Holds(Self { file: file.clone(), frame, zeros_to, is_damaged, boot: segment.boot(), chain, sequence })
+                Says::Holds(Self {
+                    file: file.clone(),
+                    frame,
+                    zeros_to,
+                    is_damaged,
+                    boot: segment.boot(),
+                    chain,
+                    sequence,
+                })
             }
             Step::Damaged(_) | Step::Invalid(_) => Says::Nothing,
         }
@@ -96,12 +122,14 @@ impl Backup {
         self.chain == at.chain && self.sequence == at.sequence
     }
 
-    /// Returns whether its boot found a frame of another boot torn, after the last frame `at`, and began to erase it.
+    /// Returns whether its boot found a frame of another boot torn, after the last frame `at`, and
+    /// began to erase it.
     pub(super) fn erases(&self, at: &Cursor, written_by: BootNumber) -> bool {
         self.is_of(at) && self.boot > written_by
     }
 
-    /// Returns whether its frame follows `frame`. If so, `frame` was durable when the backup was made.
+    /// Returns whether its frame follows `frame`. If so, `frame` was durable when the backup was
+    /// made.
     pub(super) const fn vouches_for(&self, frame: &Frame) -> bool {
         self.chain == frame.checksum && self.sequence == frame.header.sequence.saturating_add(1)
     }

@@ -1,4 +1,5 @@
-//! A dry run of a boot. It runs the same recovery, which changes nothing before it has read everything.
+//! A dry run of a boot. It runs the same recovery, which changes nothing before it has read
+//! everything.
 //!
 //! Not here: the frames and the damage in the folder ([`crate::store::inspect`]).
 
@@ -9,7 +10,8 @@ use crate::store::snapshot::SnapshotHeader;
 use crate::store::{Identity, Options, StoreError};
 use crate::types::{BootNumber, LogId, LogIndex};
 
-/// A recovery that stops before it changes anything. Entries are counted and not kept, so memory does not grow with the log.
+/// A recovery that stops before it changes anything. Entries are counted and not kept, so memory
+/// does not grow with the log.
 #[derive(Clone, Debug)]
 pub struct DryRun {
     recovery: Recovery,
@@ -38,8 +40,8 @@ pub struct Forecast {
     pub torn_bytes: u64,
     /// Offset of the next frame in the newest segment.
     pub end: u64,
-    /// The changes, in order. Bytes that a boot writes again unchanged, and the files that it makes for that purpose, are
-    /// left out.
+    /// The changes, in order. Bytes that a boot writes again unchanged, and the files that it makes
+    /// for that purpose, are left out.
     pub ops: Vec<DiskOp>,
 }
 
@@ -52,7 +54,8 @@ impl DryRun {
         (Self { recovery: Recovery { counts: true, ..recovery } }, first)
     }
 
-    /// Handles the result of the operation in flight. Returns the next one, which only reads, or the forecast.
+    /// Handles the result of the operation in flight. Returns the next one, which only reads, or
+    /// the forecast.
     ///
     /// # Errors
     /// Those of a recovery.
@@ -71,14 +74,21 @@ impl DryRun {
         self.recovery.chain.links().is_empty()
     }
 
-    /// Continues after [`StoreError::Cut`] as if the segment had this length, and reads its header again.
-    pub(in crate::store) fn continue_with_length(&mut self, len: u64) -> Result<Result<DiskOp, Forecast>, StoreError> {
+    /// Continues after [`StoreError::Cut`] as if the segment had this length, and reads its header
+    /// again.
+    pub(in crate::store) fn continue_with_length(
+        &mut self,
+        len: u64,
+    ) -> Result<Result<DiskOp, Forecast>, StoreError> {
         self.recovery.folder.newest_segment().bytes = len;
         let next = self.recovery.ask_for_header();
         self.foretell(next)
     }
 
-    fn foretell(&self, next: Result<Next, StoreError>) -> Result<Result<DiskOp, Forecast>, StoreError> {
+    fn foretell(
+        &self,
+        next: Result<Next, StoreError>,
+    ) -> Result<Result<DiskOp, Forecast>, StoreError> {
         match next? {
             _ if self.recovery.is_decided() => Ok(Err(self.forecast())),
             Next::Do { op, .. } => Ok(Ok(op)),

@@ -1,6 +1,7 @@
 //! The last frame that a recovery has replayed, and what it needs before the log continues.
 //!
-//! Not here: the reasons (see the doc of [`super`]), the operations that write it again ([`super::ending`]).
+//! Not here: the reasons (see the doc of [`super`]), the operations that write it again
+//! ([`super::ending`]).
 
 use bytes::Bytes;
 
@@ -25,7 +26,8 @@ pub(super) enum State {
     Unstamped,
     /// A payload is damaged.
     Damaged,
-    /// A payload is damaged and a stamp is gone. Only the data after the frame proves that it was synced.
+    /// A payload is damaged and a stamp is gone. Only the data after the frame proves that it was
+    /// synced.
     NeedsWitness,
     /// The segment lacks it. It is a witness, or comes from a backup.
     Missing,
@@ -47,8 +49,9 @@ impl LastFrame {
         Self { place, bytes, state: State::Missing }
     }
 
-    /// Gives the frame its stamps before it is written again. A write that was torn in its padding leaves a whole frame
-    /// without one. The node may acknowledge that frame, and one flipped bit would then make it look torn.
+    /// Gives the frame its stamps before it is written again. A write that was torn in its padding
+    /// leaves a whole frame without one. The node may acknowledge that frame, and one flipped bit
+    /// would then make it look torn.
     pub(super) fn restore_stamps(&mut self) {
         let mut stamped = self.bytes.to_vec();
         self.place.cursor.restamp(&mut stamped);

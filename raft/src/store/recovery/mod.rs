@@ -14,12 +14,14 @@
 //!                                                 +-> damaged: stop, change nothing
 //! ```
 //!
-//! All changes are decided before the first one is made. So a folder that is refused stays as it was.
+//! All changes are decided before the first one is made. So a folder that is refused stays as it
+//! was.
 //!
 //! # Which segments are needed
 //!
-//! Each segment's header names the one before it, so they form a chain. Older segments are left over from an interrupted removal, and
-//! are removed. A segment that is missing from the chain, or is between two of its segments, stops the store.
+//! Each segment's header names the one before it, so they form a chain. Older segments are left
+//! over from an interrupted removal, and are removed. A segment that is missing from the chain, or
+//! is between two of its segments, stops the store.
 //!
 //! # Torn write or rot?
 //!
@@ -37,9 +39,10 @@
 //! - It makes a segment only after all frames before it are synced.
 //! - Only zeros are after the last frame.
 //!
-//! So *only the last frame of the newest segment can be torn*, and a torn frame was never acknowledged. Zeros that are
-//! written ahead of the next frame may be torn into garbage, too. Nothing else is being written then, and the garbage looks
-//! like a torn frame. Bytes in that place that are no intact frame are judged as follows:
+//! So *only the last frame of the newest segment can be torn*, and a torn frame was never
+//! acknowledged. Zeros that are written ahead of the next frame may be torn into garbage, too.
+//! Nothing else is being written then, and the garbage looks like a torn frame. Bytes in that place
+//! that are no intact frame are judged as follows:
 //!
 //! | bytes | judgement |
 //! |---|---|
@@ -51,30 +54,36 @@
 //! | a later boot was overwriting the frame with zeros, as its backup shows (see below) | torn, whatever follows |
 //! | an intact frame of another place or history | rot: unwritten sectors hold zeros |
 //!
-//! In any other segment, such bytes are rot. Rot that is limited to payloads leaves terms and indexes intact. The entries
-//! are reported as damaged, and reading continues. Any other rot stops the store, and nothing is changed on disk.
+//! In any other segment, such bytes are rot. Rot that is limited to payloads leaves terms and
+//! indexes intact. The entries are reported as damaged, and reading continues. Any other rot stops
+//! the store, and nothing is changed on disk.
 //!
-//! Rot in a payload may also destroy a stamp. Such a frame looks torn, and only the data after it proves that it was synced. If that
-//! data is a torn write, it is about to be overwritten, and the next boot would take the frame for torn. So a *witness* is written in
-//! its place first: a frame that repeats term and vote.
+//! Rot in a payload may also destroy a stamp. Such a frame looks torn, and only the data after it
+//! proves that it was synced. If that data is a torn write, it is about to be overwritten, and the
+//! next boot would take the frame for torn. So a *witness* is written in its place first: a frame
+//! that repeats term and vote.
 //!
 //! *The limits of one copy.* These cases of damage cannot be recognised:
 //!
-//! - Rot in the last frame that destroys a whole sector with its stamp, or the first byte of the frame's header. It looks
-//!   like a torn write, and is repaired as one.
-//! - Rot in several frames that destroys the headers of all frames after the first of them. It looks the same.
+//! - Rot in the last frame that destroys a whole sector with its stamp, or the first byte of the
+//!   frame's header. It looks like a torn write, and is repaired as one.
+//! - Rot in several frames that destroys the headers of all frames after the first of them. It
+//!   looks the same.
 //! - An older copy of the newest segment. It looks like the log at that time.
-//! - A newest segment that was cut short, if space is not reserved. It looks as if it had never been longer.
+//! - A newest segment that was cut short, if space is not reserved. It looks as if it had never
+//!   been longer.
 //!
-//! One flipped bit is never mistaken for a torn write, whichever byte it hits. In a stamp it does no harm. Elsewhere the
-//! stamp is intact, and no single flip makes the first byte of the magic zero.
+//! One flipped bit is never mistaken for a torn write, whichever byte it hits. In a stamp it does
+//! no harm. Elsewhere the stamp is intact, and no single flip makes the first byte of the magic
+//! zero.
 //!
 //! # Data that may be in the page cache only
 //!
-//! A killed process leaves its writes in the page cache. They read back as if they were durable, but the next power loss
-//! takes them. A sync alone does not help. If an earlier sync failed, in this boot or in another, the kernel has marked the
-//! pages clean, and it never writes clean pages. Later syncs succeed for the rest, so no boot can detect this. Hence a
-//! recovery *writes again* everything that it relies on and that may be missing on the disk. Only then a successful sync
+//! A killed process leaves its writes in the page cache. They read back as if they were durable,
+//! but the next power loss takes them. A sync alone does not help. If an earlier sync failed, in
+//! this boot or in another, the kernel has marked the pages clean, and it never writes clean pages.
+//! Later syncs succeed for the rest, so no boot can detect this. Hence a recovery *writes again*
+//! everything that it relies on and that may be missing on the disk. Only then a successful sync
 //! proves anything:
 //!
 //! | data | why it is durable when the log is recovered |
@@ -87,17 +96,19 @@
 //! | the name of a snapshot on which the log does not depend yet | the file is renamed twice |
 //! | removed segments | not needed: a segment that comes back is older than the log, and is removed again |
 //!
-//! A newest segment without a frame is in doubt as a whole: its name, header and reserved space, and the remains of its
-//! first batch.
+//! A newest segment without a frame is in doubt as a whole: its name, header and reserved space,
+//! and the remains of its first batch.
 //!
-//! The last frame may have been acknowledged, and the power may fail while it is overwritten with the same bytes. So a
-//! *backup* of it is made durable first, in a file that is named like an unfinished segment. If the log ends in a torn
-//! frame and a backup holds the frame of that place, the backup's frame is the log's last one. A backup also records how
-//! far zeros are being written, because a zero in the page cache may hide other data on the disk. It remains until a
-//! recovery completes. A stale backup does no harm, because its frame is followed by others.
+//! The last frame may have been acknowledged, and the power may fail while it is overwritten with
+//! the same bytes. So a *backup* of it is made durable first, in a file that is named like an
+//! unfinished segment. If the log ends in a torn frame and a backup holds the frame of that place,
+//! the backup's frame is the log's last one. A backup also records how far zeros are being written,
+//! because a zero in the page cache may hide other data on the disk. It remains until a recovery
+//! completes. A stale backup does no harm, because its frame is followed by others.
 //!
-//! A recovery may be interrupted at any point, any number of times. The next one finds as much in doubt as before, and does
-//! the same again. The amount of data that is written again does not grow with the log.
+//! A recovery may be interrupted at any point, any number of times. The next one finds as much in
+//! doubt as before, and does the same again. The amount of data that is written again does not grow
+//! with the log.
 
 mod backup;
 
@@ -166,14 +177,16 @@ pub struct Recovery {
     rereads: Rereads,
     /// True if every file that may be a backup was examined.
     knows_backups: bool,
-    /// Set when the last frame came from a backup. No other frame may follow; if one does, this is the error.
+    /// Set when the last frame came from a backup. No other frame may follow; if one does, this is
+    /// the error.
     is_last: Option<StoreError>,
     /// Offset after the last byte of a torn write.
     torn_end: u64,
     torn_bytes: u64,
     /// True if entries are counted and not kept.
     counts: bool,
-    /// True if commands are checked and not kept, because so many follow that the cache would evict them.
+    /// True if commands are checked and not kept, because so many follow that the cache would evict
+    /// them.
     is_far: bool,
     phase: RecoveryPhase,
 }
@@ -209,8 +222,8 @@ pub enum Next {
     Do {
         /// The operation.
         op: DiskOp,
-        /// The operation that will follow if no problem is found. A caller may start it early to save time. Its result is
-        /// taken only after the recovery has requested it.
+        /// The operation that will follow if no problem is found. A caller may start it early to
+        /// save time. Its result is taken only after the recovery has requested it.
         ahead: Option<DiskOp>,
     },
     /// The end of the recovery.
@@ -283,9 +296,9 @@ impl Recovery {
         match &self.phase {
             RecoveryPhase::Listing => "listing the folder",
             RecoveryPhase::ReadingHeader => "reading the header of a segment",
-            RecoveryPhase::Reading { .. } | RecoveryPhase::Looking { .. } | RecoveryPhase::ReadingBackup { .. } => {
-                "reading the log"
-            }
+            RecoveryPhase::Reading { .. }
+            | RecoveryPhase::Looking { .. }
+            | RecoveryPhase::ReadingBackup { .. } => "reading the log",
             RecoveryPhase::Repairing { .. } => "putting the folder in order",
         }
     }
@@ -315,9 +328,11 @@ impl Recovery {
         }
     }
 
-    /// The operations that are still to be done to change or sync the folder; none before everything was read.
+    /// The operations that are still to be done to change or sync the folder; none before
+    /// everything was read.
     pub fn repairs(&self) -> impl Iterator<Item = &DiskOp> {
-        let rest = if let RecoveryPhase::Repairing { rest } = &self.phase { Some(rest) } else { None };
+        let rest =
+            if let RecoveryPhase::Repairing { rest } = &self.phase { Some(rest) } else { None };
         rest.into_iter().flatten()
     }
 
@@ -358,13 +373,18 @@ impl Recovery {
     fn read_header(&mut self, bytes: &Bytes) -> Result<Next, StoreError> {
         let link = Link::read(self.folder.newest_segment(), bytes, self.options.identity)?;
         self.folder.segments.pop();
-        let continues = self.folder.segments.last().map_or(Ok(false), |earlier| link.follows(earlier))?;
+        let continues =
+            self.folder.segments.last().map_or(Ok(false), |earlier| link.follows(earlier))?;
         self.chain.prepend(link);
         if continues {
             return self.ask_for_header();
         }
         let first = &self.chain.current().header;
-        self.replay = if self.counts { Replay::counting_before(first) } else { Replay::before(first, self.options.cache_bytes) };
+        self.replay = if self.counts {
+            Replay::counting_before(first)
+        } else {
+            Replay::before(first, self.options.cache_bytes)
+        };
         mutant!(self.options, TruncationNotLogged, self.replay.overwrites = true);
         self.begin_segment()
     }
@@ -389,27 +409,36 @@ impl Recovery {
         if found == asked {
             return Ok(());
         }
-        Err(StoreError::ShortRead { file: self.listed_now().file.clone(), offset, found, expected: asked })
+        Err(StoreError::ShortRead {
+            file: self.listed_now().file.clone(),
+            offset,
+            found,
+            expected: asked,
+        })
     }
 
     /// Replays the frames in the held bytes and in the piece after them.
     fn read_frames(&mut self, piece: &Bytes) -> Result<Next, StoreError> {
         let mut bytes = &piece[..];
-        self.is_far = self.pieces.are_far(&self.reader, self.chain.bytes_after(), self.options.cache_bytes);
+        self.is_far =
+            self.pieces.are_far(&self.reader, self.chain.bytes_after(), self.options.cache_bytes);
         if self.is_far {
             self.replay.let_go();
         }
         let mut held = self.pieces.take_held();
         loop {
             let cursor = self.reader.cursor();
-            if self.chain.next().is_some_and(|next| (next.header.chain, next.header.sequence) == (cursor.chain, cursor.sequence))
-            {
+            if self.chain.next().is_some_and(|next| {
+                (next.header.chain, next.header.sequence) == (cursor.chain, cursor.sequence)
+            }) {
                 return self.end_segment();
             }
             let unread = if held.is_empty() { bytes } else { &held };
             match self.read_frame(unread) {
                 Step::Complete(frame) => self.replay(frame)?,
-                Step::Damaged(_) | Step::Invalid(_) if mutant!(self.options, DamageTakenForTorn) && self.chain.is_at_end() => {
+                Step::Damaged(_) | Step::Invalid(_)
+                    if mutant!(self.options, DamageTakenForTorn) && self.chain.is_at_end() =>
+                {
                     return self.suspect(Suspect::Unfinished, &[]);
                 }
                 Step::Damaged(frame) if frame.written || !self.chain.is_at_end() => {
@@ -420,7 +449,9 @@ impl Recovery {
                 Step::Invalid(invalid) if invalid.written || !self.chain.is_at_end() => {
                     return Err(self.damaged(invalid.offset, invalid.fault));
                 }
-                Step::Invalid(invalid) => return self.suspect(Suspect::Identifiers(invalid), unread),
+                Step::Invalid(invalid) => {
+                    return self.suspect(Suspect::Identifiers(invalid), unread);
+                }
                 Step::Incomplete { needed } => {
                     if !pieces::hold(&mut held, &mut bytes, needed) {
                         return self.read_on(needed, held);
@@ -430,7 +461,8 @@ impl Recovery {
             }
             let kept = self.last_frame.as_mut().filter(|_| self.chain.is_at_end());
             if held.is_empty() {
-                let frame_bytes = usize::try_from(self.reader.offset() - cursor.offset).expect("it was in memory");
+                let frame_bytes = usize::try_from(self.reader.offset() - cursor.offset)
+                    .expect("it was in memory");
                 let (frame, rest) = bytes.split_at(frame_bytes);
                 if let Some(last) = kept {
                     last.bytes = piece.slice_ref(frame);
@@ -468,7 +500,12 @@ impl Recovery {
     fn end_segment(&mut self) -> Result<Next, StoreError> {
         let file = self.listed_now().file.clone();
         self.closed.close_at(file.clone(), self.replay.last(), self.reader.offset());
-        if self.replay.published.as_ref().is_some_and(|(segment, _)| *segment == self.listed_now().segment) {
+        if self
+            .replay
+            .published
+            .as_ref()
+            .is_some_and(|(segment, _)| *segment == self.listed_now().segment)
+        {
             self.closed.keep_publication(self.replay.purged.index);
         }
         self.before = Some((file, self.reader.cursor()));
@@ -485,7 +522,8 @@ impl Recovery {
             }
             return self.suspect(Suspect::Unfinished, &[]);
         }
-        let (now, then) = (&self.chain.current().listed, self.chain.next().map(|next| &next.listed));
+        let (now, then) =
+            (&self.chain.current().listed, self.chain.next().map(|next| &next.listed));
         let (piece, ahead) = self.pieces.next(&self.reader, held, needed, now, then);
         self.phase = RecoveryPhase::Reading { asked: piece.len };
         Ok(Next::Do { op: piece.op(), ahead: ahead.map(Piece::op) })
@@ -521,8 +559,8 @@ impl Recovery {
         self.look_for_backup(tail, 0, BACKUP_BYTES_MIN)
     }
 
-    /// Judges a damaged frame that other data follows. It was synced and has rotted, unless a recovery was writing it
-    /// again.
+    /// Judges a damaged frame that other data follows. It was synced and has rotted, unless a
+    /// recovery was writing it again.
     fn judge_followed(&mut self, tail: Tail) -> Result<Next, StoreError> {
         let has_backup = self.take_backup()?;
         match tail.suspect {

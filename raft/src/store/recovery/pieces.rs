@@ -1,7 +1,8 @@
-//! Plans the reads of a recovery. Segments are read in pieces, and a frame may continue in the next piece.
+//! Plans the reads of a recovery. Segments are read in pieces, and a frame may continue in the next
+//! piece.
 //!
-//! Pieces follow each other without a gap or an overlap. So each piece is known before the one before it was examined, and
-//! both steps can run in parallel.
+//! Pieces follow each other without a gap or an overlap. So each piece is known before the one
+//! before it was examined, and both steps can run in parallel.
 //!
 //! Not here: the meaning of the frames ([`super`]).
 
@@ -12,8 +13,9 @@ use crate::process::{DiskOp, FileName};
 use crate::store::SECTOR;
 use crate::store::reader::{Frame, Reader};
 
-/// For frames of these lengths, pieces end where a frame ends. Shorter frames need no such care, because few of their bytes are in two
-/// pieces. Longer frames always span pieces and are copied whole.
+/// For frames of these lengths, pieces end where a frame ends. Shorter frames need no such care,
+/// because few of their bytes are in two pieces. Longer frames always span pieces and are copied
+/// whole.
 const WHOLE_FRAME_BYTES: RangeInclusive<u64> = 64 << 10..=16 << 20;
 
 /// The state of reading, in addition to the reader's position.
@@ -43,7 +45,14 @@ pub(super) struct Piece {
 
 impl Pieces {
     pub(super) const fn new(piece_bytes: u64) -> Self {
-        Self { piece_bytes, held: Vec::new(), foretold: None, frame_bytes: 0, seen_bytes: 0, payload_bytes: 0 }
+        Self {
+            piece_bytes,
+            held: Vec::new(),
+            foretold: None,
+            frame_bytes: 0,
+            seen_bytes: 0,
+            payload_bytes: 0,
+        }
     }
 
     pub(super) fn note(&mut self, frame: &Frame) {
@@ -52,11 +61,13 @@ impl Pieces {
         self.payload_bytes = self.payload_bytes.saturating_add(frame.header.payload_bytes);
     }
 
-    /// Returns whether the payloads after the position probably exceed the cache. `bytes_after` counts the bytes of files from the
-    /// beginning of the segment on. The estimate assumes the same share of payloads as before.
+    /// Returns whether the payloads after the position probably exceed the cache. `bytes_after`
+    /// counts the bytes of files from the beginning of the segment on. The estimate assumes the
+    /// same share of payloads as before.
     pub(super) fn are_far(&self, reader: &Reader, bytes_after: u64, cache_bytes: u64) -> bool {
         let bytes_after = bytes_after.saturating_sub(reader.offset());
-        u128::from(bytes_after) * u128::from(self.payload_bytes) > u128::from(cache_bytes) * u128::from(self.seen_bytes)
+        u128::from(bytes_after) * u128::from(self.payload_bytes)
+            > u128::from(cache_bytes) * u128::from(self.seen_bytes)
     }
 
     /// Offset after the held bytes, where the next piece begins.
@@ -69,8 +80,8 @@ impl Pieces {
         std::mem::take(&mut self.held)
     }
 
-    /// The next piece of this segment, for a frame that needs `needed` bytes, and the piece after it. The latter may be the
-    /// first one of the next segment.
+    /// The next piece of this segment, for a frame that needs `needed` bytes, and the piece after
+    /// it. The latter may be the first one of the next segment.
     pub(super) fn next(
         &mut self,
         reader: &Reader,
@@ -81,15 +92,21 @@ impl Pieces {
     ) -> (Piece, Option<Piece>) {
         self.held = held;
         let offset = self.end_of_held(reader);
-        let foretold = self.foretold.take().filter(|piece| (&piece.file, piece.offset) == (&now.file, offset));
-        let piece =
-            foretold.unwrap_or_else(|| Piece::of(now, offset, self.end_of_piece(reader, offset).max(reader.offset() + needed)));
+        let foretold =
+            self.foretold.take().filter(|piece| (&piece.file, piece.offset) == (&now.file, offset));
+        let piece = foretold.unwrap_or_else(|| {
+            Piece::of(now, offset, self.end_of_piece(reader, offset).max(reader.offset() + needed))
+        });
         let end = offset + piece.len;
         // If a piece ends with a frame, a rest shorter than a frame holds only a seal and zeros.
-        let whole = self.whole_frames().filter(|frame_bytes| (end - reader.offset()).is_multiple_of(*frame_bytes));
+        let whole = self
+            .whole_frames()
+            .filter(|frame_bytes| (end - reader.offset()).is_multiple_of(*frame_bytes));
         let is_all = now.bytes - end < whole.unwrap_or(1);
         self.foretold = match then {
-            Some(then) if is_all => (then.bytes > SECTOR).then(|| Piece::of(then, SECTOR, SECTOR + self.piece_bytes)),
+            Some(then) if is_all => {
+                (then.bytes > SECTOR).then(|| Piece::of(then, SECTOR, SECTOR + self.piece_bytes))
+            }
             _ => (end < now.bytes).then(|| Piece::of(now, end, self.end_of_piece(reader, end))),
         };
         (piece, self.foretold.clone())
@@ -121,7 +138,8 @@ impl Piece {
     }
 }
 
-/// Moves bytes from a piece to the held part of a frame that needs `needed` bytes. Returns whether the frame is complete.
+/// Moves bytes from a piece to the held part of a frame that needs `needed` bytes. Returns whether
+/// the frame is complete.
 pub(super) fn hold(held: &mut Vec<u8>, piece: &mut &[u8], needed: u64) -> bool {
     let missing = usize::try_from(needed).unwrap_or(usize::MAX).saturating_sub(held.len());
     let (now, later) = piece.split_at(missing.min(piece.len()));
@@ -141,10 +159,12 @@ mod tests {
     const FRAME: u64 = 64 << 10;
     const PIECE: u64 = 2 * FRAME + FRAME / 2;
 
-    /// The length of the first piece, and the read after it. Lengths of segments do not include their headers.
+    /// The length of the first piece, and the read after it. Lengths of segments do not include
+    /// their headers.
     fn plan(frame_bytes: u64, needed: u64, now: u64, then: Option<u64>) -> (u64, Option<DiskOp>) {
         let segment = SegmentId { base: LogIndex(1), unique: 1 };
-        let listed = |file: &str, bytes| Listed { file: file.into(), segment, bytes: SECTOR + bytes };
+        let listed =
+            |file: &str, bytes| Listed { file: file.into(), segment, bytes: SECTOR + bytes };
         let (now, then) = (listed("now", now), then.map(|bytes| listed("then", bytes)));
         let reader = Reader::new(&FileHeader::first(Identity::default(), segment));
         let mut pieces = Pieces { frame_bytes, ..Pieces::new(PIECE) };
@@ -159,8 +179,14 @@ mod tests {
 
     #[test]
     fn pieces_end_with_long_frames() {
-        for (frame_bytes, len) in [(FRAME - SECTOR, PIECE), (FRAME, 2 * FRAME), (3 * FRAME, 3 * FRAME)] {
-            assert_eq!(plan(frame_bytes, SECTOR, 9 * FRAME, None), (len, read("now", len, len)), "frames of {frame_bytes} bytes");
+        for (frame_bytes, len) in
+            [(FRAME - SECTOR, PIECE), (FRAME, 2 * FRAME), (3 * FRAME, 3 * FRAME)]
+        {
+            assert_eq!(
+                plan(frame_bytes, SECTOR, 9 * FRAME, None),
+                (len, read("now", len, len)),
+                "frames of {frame_bytes} bytes"
+            );
         }
     }
 
@@ -168,7 +194,10 @@ mod tests {
     fn the_next_segment_is_read_ahead_if_no_further_frame_fits() {
         let (long, next) = (Some(9 * FRAME), || read("then", 0, PIECE));
         assert_eq!(plan(FRAME, SECTOR, 3 * FRAME - SECTOR, long), (2 * FRAME, next()));
-        assert_eq!(plan(FRAME, SECTOR, 3 * FRAME, long), (2 * FRAME, read("now", 2 * FRAME, FRAME)));
+        assert_eq!(
+            plan(FRAME, SECTOR, 3 * FRAME, long),
+            (2 * FRAME, read("now", 2 * FRAME, FRAME))
+        );
         assert_eq!(plan(SECTOR, SECTOR, PIECE, long), (PIECE, next()));
         assert_eq!(plan(SECTOR, SECTOR, PIECE + SECTOR, long), (PIECE, read("now", PIECE, SECTOR)));
         // The frames differ in length, so the rest may hold one.
@@ -177,7 +206,9 @@ mod tests {
 
     #[test]
     fn nothing_is_read_behind_the_end_of_a_file() {
-        for (then, ahead) in [(None, None), (Some(0), None), (Some(SECTOR), read("then", 0, SECTOR))] {
+        for (then, ahead) in
+            [(None, None), (Some(0), None), (Some(SECTOR), read("then", 0, SECTOR))]
+        {
             assert_eq!(plan(SECTOR, SECTOR, FRAME, then), (FRAME, ahead));
         }
     }

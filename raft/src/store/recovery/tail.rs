@@ -24,7 +24,8 @@ pub(super) enum Suspect {
 #[derive(Clone, Debug)]
 pub(super) struct Tail {
     pub(super) suspect: Suspect,
-    /// True if data follows the suspect. It proves that the suspect was synced, unless a recovery was erasing both.
+    /// True if data follows the suspect. It proves that the suspect was synced, unless a recovery
+    /// was erasing both.
     pub(super) is_followed: bool,
     /// The boot that wrote the suspect, if its header is intact.
     pub(super) written_by: Option<BootNumber>,
@@ -52,15 +53,27 @@ impl Tail {
     pub(super) fn new(start: u64, suspect: Suspect, read: &[u8]) -> Self {
         let behind = match &suspect {
             Suspect::Payload(frame) => frame.offset + frame.len,
-            Suspect::Identifiers(invalid) => invalid.end.unwrap_or(invalid.offset + SECTOR_BYTES as u64),
+            Suspect::Identifiers(invalid) => {
+                invalid.end.unwrap_or(invalid.offset + SECTOR_BYTES as u64)
+            }
             Suspect::Unfinished => u64::MAX,
         };
-        let len = usize::try_from(behind.saturating_sub(start)).unwrap_or(usize::MAX).min(read.len());
+        let len =
+            usize::try_from(behind.saturating_sub(start)).unwrap_or(usize::MAX).min(read.len());
         let first_read = Bytes::copy_from_slice(&read[..len]);
-        Self { suspect, is_followed: false, written_by: None, behind, first_read, at: start, end: start }
+        Self {
+            suspect,
+            is_followed: false,
+            written_by: None,
+            behind,
+            first_read,
+            at: start,
+            end: start,
+        }
     }
 
-    /// Returns whether the next bytes agree with the first read. Otherwise the suspect may be a whole, acknowledged frame.
+    /// Returns whether the next bytes agree with the first read. Otherwise the suspect may be a
+    /// whole, acknowledged frame.
     pub(super) fn agrees_with(&self, bytes: &[u8]) -> bool {
         let len = bytes.len().min(self.first_read.len());
         bytes[..len] == self.first_read[..len]
@@ -75,7 +88,9 @@ impl Tail {
         if let Some(last) = last {
             self.end = self.at + last as u64 + 1;
         }
-        let skipped = usize::try_from(self.behind.saturating_sub(self.at)).unwrap_or(usize::MAX).min(bytes.len());
+        let skipped = usize::try_from(self.behind.saturating_sub(self.at))
+            .unwrap_or(usize::MAX)
+            .min(bytes.len());
         self.is_followed = last.is_some() && self.is_followed_by(reader, &bytes[skipped..]);
         let says = if self.is_followed { Says::Followed } else { Says::Nothing };
         self.at += bytes.len() as u64;
@@ -85,9 +100,14 @@ impl Tail {
 
     fn is_followed_by(&self, reader: &Reader, bytes: &[u8]) -> bool {
         match &self.suspect {
-            // The suspect's own write ended before these bytes, so anything but zeros was written later.
-            Suspect::Payload(_) | Suspect::Identifiers(Invalid { end: Some(_), .. }) => last_nonzero(bytes).is_some(),
-            Suspect::Identifiers(_) => bytes.chunks(SECTOR_BYTES).any(|sector| reader.is_later_frame(sector)),
+            // The suspect's own write ended before these bytes, so anything but zeros was written
+            // later.
+            Suspect::Payload(_) | Suspect::Identifiers(Invalid { end: Some(_), .. }) => {
+                last_nonzero(bytes).is_some()
+            }
+            Suspect::Identifiers(_) => {
+                bytes.chunks(SECTOR_BYTES).any(|sector| reader.is_later_frame(sector))
+            }
             Suspect::Unfinished => false,
         }
     }

@@ -11,8 +11,16 @@ impl Wal {
     pub(crate) fn durable_files(&self) -> Vec<(FileName, u64)> {
         match &self.state {
             WalState::Open(log) => {
-                let end = if let Some(Task::Batch { offset, .. }) = log.task { offset } else { log.end() };
-                log.closed.iter().map(|(file, end, _)| (file.clone(), end)).chain([(log.file.clone(), end)]).collect()
+                let end = if let Some(Task::Batch { offset, .. }) = log.task {
+                    offset
+                } else {
+                    log.end()
+                };
+                log.closed
+                    .iter()
+                    .map(|(file, end, _)| (file.clone(), end))
+                    .chain([(log.file.clone(), end)])
+                    .collect()
             }
             WalState::Outside(_) => vec![(MARKER.into(), 0)],
             WalState::Recovering(_) | WalState::Poisoned => Vec::new(),

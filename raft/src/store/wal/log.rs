@@ -1,6 +1,7 @@
 //! A recovered log: its queue, the write in flight, and its files.
 //!
-//! Decides on the next operation and handles the completion of one. Not here: the ids of operations, the boot ([`super`]).
+//! Decides on the next operation and handles the completion of one. Not here: the ids of
+//! operations, the boot ([`super`]).
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -12,7 +13,9 @@ use super::zeroing::Zeroing;
 use crate::entry::{HardState, Persist};
 use crate::process::{DiskError, DiskOp, DiskReply, FileName};
 use crate::store::fetch::Fetch;
-use crate::store::format::{Cursor, FileHeader, RECORD_HEADER_BYTES, SECTOR_BYTES, SegmentId, frame_bytes};
+use crate::store::format::{
+    Cursor, FileHeader, RECORD_HEADER_BYTES, SECTOR_BYTES, SegmentId, frame_bytes,
+};
 use crate::store::payload_repair::Repairs;
 use crate::store::places::{Place, Places};
 use crate::store::recovery::Open;
@@ -45,7 +48,8 @@ pub(super) struct Log {
     pub(super) must_close: bool,
     /// True if batches wait while they need another segment.
     pub(super) holds_rotation: bool,
-    /// True if batches also wait when the disk has no room for that segment. Otherwise the store fails.
+    /// True if batches also wait when the disk has no room for that segment. Otherwise the store
+    /// fails.
     pub(super) waits_for_room: bool,
     pub(super) lacks_room: bool,
     /// The segment that names the newest snapshot.
@@ -90,7 +94,8 @@ pub(super) enum Then {
     Refused,
     /// Old segments were removed.
     Reclaimed,
-    /// An unacknowledged frame was erased, as far as that is possible. The store fails with this error.
+    /// An unacknowledged frame was erased, as far as that is possible. The store fails with this
+    /// error.
     Fail(StoreError),
 }
 
@@ -99,7 +104,17 @@ pub(super) type Done = (Option<StoreEvent>, Option<DiskOp>);
 
 impl Log {
     pub(super) fn new(boot: BootNumber, open: Open) -> (Self, Recovered) {
-        let Open { recovered, closed, places, segment, reserved_bytes, file, cursor, last, published } = open;
+        let Open {
+            recovered,
+            closed,
+            places,
+            segment,
+            reserved_bytes,
+            file,
+            cursor,
+            last,
+            published,
+        } = open;
         let io = IoId { boot, seq: 0 };
         let log = Self {
             closed,
@@ -110,7 +125,12 @@ impl Log {
             cursor,
             zeroing: Zeroing::new(reserved_bytes),
             unique: SegmentId::first_unique(boot).max(segment.unique.saturating_add(1)),
-            written: Written { io, hard_state: recovered.hard_state, purged: recovered.purged, last },
+            written: Written {
+                io,
+                hard_state: recovered.hard_state,
+                purged: recovered.purged,
+                last,
+            },
             queued: (io, last),
             queue: Vec::new(),
             task: None,
@@ -156,7 +176,8 @@ impl Log {
 
     /// The number of durable batches since the log began. Frames are numbered from 1.
     pub(super) const fn batches(&self) -> u64 {
-        let is_open = matches!(self.task, Some(Task::Batch { .. } | Task::Chore { then: Then::Fail(_), .. }));
+        let is_open =
+            matches!(self.task, Some(Task::Batch { .. } | Task::Chore { then: Then::Fail(_), .. }));
         self.cursor.sequence.saturating_sub(1 + is_open as u64)
     }
 
@@ -169,18 +190,22 @@ impl Log {
         self.closed.purged(self.written.purged.index)
     }
 
-    /// Returns whether an operation may have to begin. Most inputs leave nothing, or the write before is in flight.
+    /// Returns whether an operation may have to begin. Most inputs leave nothing, or the write
+    /// before is in flight.
     #[inline]
     pub(super) fn has_work(&self) -> bool {
-        let may_write = !self.queue.is_empty() || self.must_close || self.closed.has_purged(self.written.purged.index);
+        let may_write = !self.queue.is_empty()
+            || self.must_close
+            || self.closed.has_purged(self.written.purged.index);
         self.task.is_none() && may_write || self.fetch.is_wanted() || self.repairs.is_some()
     }
 
     /// The next operation, if there is something to do. No other write may be in flight.
     pub(super) fn next(&mut self, options: &Options) -> Option<DiskOp> {
         debug_assert!(self.task.is_none(), "one operation at a time");
-        // All written data is durable now, so purged segments may be removed, unless one of them is in use. Reads of other
-        // segments do not count, because they may follow each other without a break.
+        // All written data is durable now, so purged segments may be removed, unless one of them is
+        // in use. Reads of other segments do not count, because they may follow each other without
+        // a break.
         let purged = self.written.purged.index;
         let is_read = || self.fetch.file().is_some_and(|file| self.closed.is_purged(&file, purged));
         if self.closed.has_purged(purged) && !is_read() && !self.is_repairing() {
@@ -202,12 +227,15 @@ impl Log {
             return self.zero(range);
         }
         #[cfg(feature = "mutants")]
-        let has_hard_state = self.queue[..count].iter().any(|(_, item)| matches!(item, Item::Persist(Persist::HardState(_))));
+        let has_hard_state = self.queue[..count]
+            .iter()
+            .any(|(_, item)| matches!(item, Item::Persist(Persist::HardState(_))));
         let write = self.write_batch(count);
         mutant!(
             options,
             EntriesNotSynced | LastFrameNotSynced,
-            write = crate::store::mutants::write(write, options, has_hard_state, self.cursor.offset)
+            write =
+                crate::store::mutants::write(write, options, has_hard_state, self.cursor.offset)
         );
         Some(write)
     }
@@ -218,7 +246,12 @@ impl Log {
 
     /// The next operation that writes lost payloads, if none is in flight.
     pub(super) fn mend(&mut self, options: &Options) -> Option<DiskOp> {
-        match self.repairs.as_mut()?.next(&self.places, &self.closed, self.segment, options.piece_bytes) {
+        match self.repairs.as_mut()?.next(
+            &self.places,
+            &self.closed,
+            self.segment,
+            options.piece_bytes,
+        ) {
             payload_repair::Next::Do(op) => Some(op),
             payload_repair::Next::Close => {
                 self.must_close = true;
@@ -231,10 +264,15 @@ impl Log {
         }
     }
 
-    /// The number of queued values in the next frame, at least one, and an upper bound of the frame's length.
+    /// The number of queued values in the next frame, at least one, and an upper bound of the
+    /// frame's length.
     fn measure_batch(&self, options: &Options) -> (usize, u64) {
         // A frame that grows while its segment is made must still fit into the reserved room.
-        let bytes_max = if self.waits_for_room { BATCH_BYTES.min(options.segment_bytes / 2) } else { BATCH_BYTES };
+        let bytes_max = if self.waits_for_room {
+            BATCH_BYTES.min(options.segment_bytes / 2)
+        } else {
+            BATCH_BYTES
+        };
         let (mut count, mut body_bytes) = (0, 0);
         for (_, item) in &self.queue {
             // A purge has a frame of its own; it is rare.
@@ -256,7 +294,8 @@ impl Log {
         let at = self.cursor;
         let offset = at.offset;
         let bytes = if let Item::Purge { through, snapshot } = &self.queue[0].1 {
-            (self.written.purged, self.written.last) = (*through, self.written.last.max(through.index));
+            (self.written.purged, self.written.last) =
+                (*through, self.written.last.max(through.index));
             self.published = (!snapshot.is_empty()).then_some(self.segment);
             self.places.purge(through.index);
             self.writer.encode_publication(&mut self.cursor, io, *through, snapshot)
@@ -267,12 +306,18 @@ impl Log {
             });
             persisted.clone().for_each(|what| note(what, &mut self.written, &mut self.closed));
             let bytes = self.writer.encode(&mut self.cursor, io, persisted.clone());
-            self.places.note(Place { segment: self.segment, cursor: at, len: bytes.len() as u64 }, persisted);
+            self.places.note(
+                Place { segment: self.segment, cursor: at, len: bytes.len() as u64 },
+                persisted,
+            );
             bytes
         };
         self.written.io = io;
         self.queue.drain(..count);
-        assert!(!self.queue.is_empty() || self.written.last == self.queued.1, "the frames end where the queue ended");
+        assert!(
+            !self.queue.is_empty() || self.written.last == self.queued.1,
+            "the frames end where the queue ended"
+        );
         self.task = Some(Task::Batch { io, offset });
         DiskOp::WriteSync { file: self.file.clone(), offset, bytes }
     }
@@ -280,23 +325,26 @@ impl Log {
     /// Removes the segments that hold only purged entries.
     #[cold]
     fn reclaim(&mut self) -> Option<DiskOp> {
-        let gone = self.closed.take_purged(self.written.purged.index).map(|file| DiskOp::Remove { file });
+        let gone =
+            self.closed.take_purged(self.written.purged.index).map(|file| DiskOp::Remove { file });
         let ops = gone.chain([DiskOp::SyncDir]).collect();
         self.begin_chore(ops, Then::Reclaimed)
     }
 
-    /// Writes zeros ahead of the next frame. Nothing else is being written, so a crash can only damage bytes after the durable frames.
+    /// Writes zeros ahead of the next frame. Nothing else is being written, so a crash can only
+    /// damage bytes after the durable frames.
     #[cold]
     fn zero(&mut self, range: Range<u64>) -> Option<DiskOp> {
         let Range { start, end } = range;
-        // These are plain writes and one sync. A `WriteSync` might bypass the page cache, and then each frame would have to
-        // read its block from the disk first.
+        // These are plain writes and one sync. A `WriteSync` might bypass the page cache, and then
+        // each frame would have to read its block from the disk first.
         let sync = DiskOp::Sync { file: self.file.clone() };
         let ops = zeros(&self.file, start, end - start).chain([sync]).collect();
         self.begin_chore(ops, Then::Zeroed { end })
     }
 
-    /// Makes the next segment, with room for a frame of `frame_bytes` bytes, and seals the current one.
+    /// Makes the next segment, with room for a frame of `frame_bytes` bytes, and seals the current
+    /// one.
     #[cold]
     fn rotate(&mut self, frame_bytes: u64, options: &Options) -> Option<DiskOp> {
         if self.lacks_room {
@@ -318,8 +366,16 @@ impl Log {
         let seal = self.writer.encode_seal(self.cursor, io, self.unique);
         let file = header.segment.file_name();
         let mut ops = segments::make(&header, &file);
-        ops.push_back(DiskOp::WriteSync { file: self.file.clone(), offset: self.cursor.offset, bytes: seal });
-        mutant!(options, SegmentNamedEarly | FolderNotSynced, ops = crate::store::mutants::make(ops, options));
+        ops.push_back(DiskOp::WriteSync {
+            file: self.file.clone(),
+            offset: self.cursor.offset,
+            bytes: seal,
+        });
+        mutant!(
+            options,
+            SegmentNamedEarly | FolderNotSynced,
+            ops = crate::store::mutants::make(ops, options)
+        );
         self.begin_chore(ops, Then::Rotated { header, file })
     }
 
@@ -329,7 +385,8 @@ impl Log {
         first
     }
 
-    /// Handles the completion of a batch if it is durable now, as nearly every operation is. Returns the last id that it covers.
+    /// Handles the completion of a batch if it is durable now, as nearly every operation is.
+    /// Returns the last id that it covers.
     #[inline(always)]
     pub(super) fn take_written(&mut self, result: &Result<DiskReply, DiskError>) -> Option<IoId> {
         let Some(Task::Batch { io, .. }) = self.task else { return None };
@@ -341,7 +398,11 @@ impl Log {
 
     /// Handles the completion of any other operation that is in flight.
     #[cold]
-    pub(super) fn done(&mut self, result: &Result<DiskReply, DiskError>, options: &Options) -> Result<Done, StoreError> {
+    pub(super) fn done(
+        &mut self,
+        result: &Result<DiskReply, DiskError>,
+        options: &Options,
+    ) -> Result<Done, StoreError> {
         let doing = self.doing();
         let result = match result {
             Ok(DiskReply::Done) => Ok(()),
@@ -358,18 +419,25 @@ impl Log {
                 Ok((None, Some(DiskOp::Sync { file: self.file.clone() })))
             }
             (Task::Batch { offset, .. }, Err(error)) => Ok((None, self.take_back(offset, error))),
-            (Task::Chore { rest, then: Then::Rotated { .. } }, Err(StoreError::Disk { error: DiskError::NoSpace, .. }))
-                if self.waits_for_room
-                    && let Some(removal) = rest.iter().find_map(instead_of_rename) =>
+            (
+                Task::Chore { rest, then: Then::Rotated { .. } },
+                Err(StoreError::Disk { error: DiskError::NoSpace, .. }),
+            ) if self.waits_for_room
+                && let Some(removal) = rest.iter().find_map(instead_of_rename) =>
             {
                 Ok((None, self.begin_chore([removal].into(), Then::Refused)))
             }
-            (Task::Chore { then: Then::Refused, .. }, Err(StoreError::Disk { error: DiskError::NotFound, .. })) => {
+            (
+                Task::Chore { then: Then::Refused, .. },
+                Err(StoreError::Disk { error: DiskError::NotFound, .. }),
+            ) => {
                 self.finish(Then::Refused);
                 Ok((None, None))
             }
             // The store fails with this error, whether the frame could be erased or not.
-            (Task::Chore { then: Then::Fail(error), .. }, _) | (Task::Chore { .. }, Err(error)) => Err(error),
+            (Task::Chore { then: Then::Fail(error), .. }, _) | (Task::Chore { .. }, Err(error)) => {
+                Err(error)
+            }
             (Task::Chore { mut rest, then }, Ok(())) => match rest.pop_front() {
                 Some(next) => {
                     self.task = Some(Task::Chore { rest, then });
@@ -377,16 +445,18 @@ impl Log {
                 }
                 None => {
                     self.finish(then);
-                    // The node flushes after an event. A chore has none, so the next operation starts here.
+                    // The node flushes after an event. A chore has none, so the next operation
+                    // starts here.
                     Ok((None, self.next(options)))
                 }
             },
         }
     }
 
-    /// Erases the header of a frame whose write failed. The frame may or may not be durable, and it was never acknowledged.
-    /// Without the header, a process that starts on the same page cache neither finds the frame nor writes it again. After
-    /// a power loss, the medium decides as always.
+    /// Erases the header of a frame whose write failed. The frame may or may not be durable, and it
+    /// was never acknowledged. Without the header, a process that starts on the same page cache
+    /// neither finds the frame nor writes it again. After a power loss, the medium decides as
+    /// always.
     fn take_back(&mut self, offset: u64, error: StoreError) -> Option<DiskOp> {
         let header = Bytes::from_static(&[0; SECTOR_BYTES]);
         let erase = DiskOp::Write { file: self.file.clone(), offset, bytes: header };
@@ -396,7 +466,11 @@ impl Log {
     fn finish(&mut self, then: Then) {
         match then {
             Then::Rotated { header, file } => {
-                self.closed.close_at(std::mem::replace(&mut self.file, file), self.written.last, self.cursor.offset);
+                self.closed.close_at(
+                    std::mem::replace(&mut self.file, file),
+                    self.written.last,
+                    self.cursor.offset,
+                );
                 if self.published == Some(self.segment) {
                     self.closed.keep_publication(self.written.purged.index);
                 }
@@ -414,7 +488,9 @@ impl Log {
     fn doing(&self) -> &'static str {
         match self.task {
             Some(Task::Batch { .. }) => "writing and syncing the log",
-            Some(Task::Chore { then: Then::Rotated { .. } | Then::Refused, .. }) => "making a segment",
+            Some(Task::Chore { then: Then::Rotated { .. } | Then::Refused, .. }) => {
+                "making a segment"
+            }
             Some(Task::Chore { then: Then::Zeroed { .. }, .. }) => "zeroing ahead of the log",
             Some(Task::Chore { then: Then::Reclaimed, .. }) => "removing old segments",
             Some(Task::Chore { then: Then::Fail(_), .. }) | None => "taking back what failed",
@@ -423,7 +499,11 @@ impl Log {
 }
 
 fn instead_of_rename(op: &DiskOp) -> Option<DiskOp> {
-    if let DiskOp::Rename { from, .. } = op { Some(DiskOp::Remove { file: from.clone() }) } else { None }
+    if let DiskOp::Rename { from, .. } = op {
+        Some(DiskOp::Remove { file: from.clone() })
+    } else {
+        None
+    }
 }
 
 fn note(what: &Persist, written: &mut Written, closed: &mut Segments) {

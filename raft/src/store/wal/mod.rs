@@ -1,8 +1,9 @@
 //! The write-ahead log: queues values, writes them in batches, and reports when they are durable.
 //!
-//! At most one write is in flight, hence at most one frame. So only the last frame of the newest segment may be not yet durable, and
-//! recovery relies on that. All values that are queued meanwhile go into the next frame together (group commit), with one sync. One
-//! read of durable frames may run in parallel.
+//! At most one write is in flight, hence at most one frame. So only the last frame of the newest
+//! segment may be not yet durable, and recovery relies on that. All values that are queued
+//! meanwhile go into the next frame together (group commit), with one sync. One read of durable
+//! frames may run in parallel.
 //!
 //! ```text
 //!            a batch that fits: write and sync -> durable
@@ -14,8 +15,8 @@
 //!            + full segments without entries that count: remove them, sync the folder
 //! ```
 //!
-//! Not here: the choice of the next write (`log`), the bytes ([`super::format`]), the boot ([`super::recovery`]), a user's
-//! store in the place of the segments (`outside`).
+//! Not here: the choice of the next write (`log`), the bytes ([`super::format`]), the boot
+//! ([`super::recovery`]), a user's store in the place of the segments (`outside`).
 
 mod audit;
 #[cfg(feature = "driver")]
@@ -53,7 +54,8 @@ pub const BATCH_BYTES: u64 = 16 << 20;
 /// let mut wal = Wal::boot(Options::new(Default::default()), BootNumber(1), &mut out);
 /// let (op, what) = out.pop().unwrap();
 /// assert_eq!(what, DiskOp::List);
-/// // The folder is empty, so the log is begun: a file with a header is made, synced, and given its name.
+/// // The folder is empty, so the log is begun: a file with a header is made, synced, and given its
+/// // name.
 /// let mut event = wal.disk_done(op, Ok(DiskReply::Files(Vec::new())), &mut out);
 /// while let Some((op, _)) = out.pop() {
 ///     event = wal.disk_done(op, Ok(DiskReply::Done), &mut out);
@@ -103,7 +105,13 @@ impl Wal {
         Self::begin(options, boot, WalState::Recovering(Box::new(recovery)), first, out)
     }
 
-    fn begin(options: Options, boot: BootNumber, state: WalState, first: DiskOp, out: &mut impl Output) -> Self {
+    fn begin(
+        options: Options,
+        boot: BootNumber,
+        state: WalState,
+        first: DiskOp,
+        out: &mut impl Output,
+    ) -> Self {
         let mut wal = Self {
             options,
             boot,
@@ -130,8 +138,9 @@ impl Wal {
         self.push(id, Item::Persist(what));
     }
 
-    /// Queues the removal of the log's head, up to and including `through`, after all other values. Segments that hold nothing else
-    /// are removed some time after the purge is durable. A log that ends before `through` begins anew after it.
+    /// Queues the removal of the log's head, up to and including `through`, after all other values.
+    /// Segments that hold nothing else are removed some time after the purge is durable. A log that
+    /// ends before `through` begins anew after it.
     ///
     /// # Panics
     /// As [`Self::persist`].
@@ -158,37 +167,43 @@ impl Wal {
             }
             WalState::Outside(outside) => outside.push(id, item),
             WalState::Poisoned => {}
-            WalState::Recovering(_) => panic!("nothing can be persisted before the log is recovered"),
+            WalState::Recovering(_) => {
+                panic!("nothing can be persisted before the log is recovered")
+            }
         }
     }
 
-    /// Requests an entry's payload that is not in memory. Some time after [`Self::flush`], a [`StoreEvent::Fetched`]
-    /// returns it.
+    /// Requests an entry's payload that is not in memory. Some time after [`Self::flush`], a
+    /// [`StoreEvent::Fetched`] returns it.
     ///
-    /// The entry must be durable. The store remembers a limited number of requests. Beyond that, the request must be
-    /// repeated.
+    /// The entry must be durable. The store remembers a limited number of requests. Beyond that,
+    /// the request must be repeated.
     ///
     /// # Panics
     /// Before [`StoreEvent::Recovered`].
     pub fn fetch(&mut self, id: LogId) {
         match &mut self.state {
             WalState::Open(log) => log.fetch.want(id),
-            WalState::Outside(outside) => outside.log_mut().into_iter().for_each(|log| log.want(id.index)),
+            WalState::Outside(outside) => {
+                outside.log_mut().into_iter().for_each(|log| log.want(id.index))
+            }
             WalState::Poisoned => {}
-            WalState::Recovering(_) => panic!("nothing can be read back before the log is recovered"),
+            WalState::Recovering(_) => {
+                panic!("nothing can be read back before the log is recovered")
+            }
         }
     }
 
-    /// Takes payloads that the disk has lost. Some time after [`Self::flush`], they are durable, and a [`StoreEvent::Fetched`]
-    /// returns them.
+    /// Takes payloads that the disk has lost. Some time after [`Self::flush`], they are durable,
+    /// and a [`StoreEvent::Fetched`] returns them.
     pub fn mend(&mut self, entries: Vec<Entry>) {
         if let WalState::Open(log) = &mut self.state {
             log.repairs.get_or_insert_default().add(entries);
         }
     }
 
-    /// Starts to write the queued values, unless an operation is in flight, and to read the requested entries. Must be called at the
-    /// end of each input.
+    /// Starts to write the queued values, unless an operation is in flight, and to read the
+    /// requested entries. Must be called at the end of each input.
     #[inline]
     pub fn flush(&mut self, out: &mut impl Output) {
         match &self.state {
@@ -220,7 +235,8 @@ impl Wal {
         }
     }
 
-    /// Lets batches wait while they need another segment, or lets them continue with the next [`Self::flush`].
+    /// Lets batches wait while they need another segment, or lets them continue with the next
+    /// [`Self::flush`].
     pub(crate) const fn hold_rotation(&mut self, holds: bool) {
         if let WalState::Open(log) = &mut self.state {
             log.holds_rotation = holds;
@@ -233,14 +249,16 @@ impl Wal {
         matches!(&self.state, WalState::Open(log) if log.holds_rotation || log.lacks_room)
     }
 
-    /// Lets batches wait if the disk has no room for their segment, until the next call. Returns whether they have waited.
+    /// Lets batches wait if the disk has no room for their segment, until the next call. Returns
+    /// whether they have waited.
     pub(crate) const fn try_room(&mut self) -> bool {
         let WalState::Open(log) = &mut self.state else { return false };
         log.waits_for_room = true;
         std::mem::replace(&mut log.lacks_room, false)
     }
 
-    /// Starts an operation that is not the log's. Its end is the caller's, after [`Self::note_end`].
+    /// Starts an operation that is not the log's. Its end is the caller's, after
+    /// [`Self::note_end`].
     pub(crate) fn start_background_op(&mut self, what: DiskOp, out: &mut impl Output) -> OpId {
         let op = self.next_op();
         self.issue(op, what, out);
@@ -268,12 +286,20 @@ impl Wal {
 
     /// The end of the log, as an offset in its last segment; 0 before it is recovered.
     pub(crate) fn end(&self) -> u64 {
-        if let WalState::Open(log) = &self.state { log.end() } else { self.outside_log().map_or(0, |log| log.written_bytes) }
+        if let WalState::Open(log) = &self.state {
+            log.end()
+        } else {
+            self.outside_log().map_or(0, |log| log.written_bytes)
+        }
     }
 
     /// The number of durable batches since the log began; 0 before it is recovered.
     pub(crate) fn batches(&self) -> u64 {
-        if let WalState::Open(log) = &self.state { log.batches() } else { self.outside_log().map_or(0, |log| log.batches()) }
+        if let WalState::Open(log) = &self.state {
+            log.batches()
+        } else {
+            self.outside_log().map_or(0, |log| log.batches())
+        }
     }
 
     /// Number of segments in the log; 0 before it is recovered.
@@ -297,18 +323,30 @@ impl Wal {
         if let WalState::Open(log) = &self.state { log.closed.end_after(index) } else { None }
     }
 
-    /// Handles the completion of an operation if it is the batch in flight and succeeded, which is nearly always the case. Returns the
-    /// last id that is durable now. All other ends are left to [`Self::disk_done`], which also accepts this one.
+    /// Handles the completion of an operation if it is the batch in flight and succeeded, which is
+    /// nearly always the case. Returns the last id that is durable now. All other ends are left to
+    /// [`Self::disk_done`], which also accepts this one.
     #[inline(always)]
-    pub fn take_durable(&mut self, op: OpId, result: &Result<DiskReply, DiskError>) -> Option<IoId> {
+    pub fn take_durable(
+        &mut self,
+        op: OpId,
+        result: &Result<DiskReply, DiskError>,
+    ) -> Option<IoId> {
         let WalState::Open(log) = &mut self.state else { return None };
-        let io = if self.waiting_for == Some(op) { log.take_written(result)? } else { return None };
+        let io =
+            if self.waiting_for == Some(op) { log.take_written(result)? } else { return None };
         self.waiting_for = None;
         Some(io)
     }
 
-    /// Handles the completion of an operation. An end from another boot, or one that is not awaited, changes nothing.
-    pub fn disk_done(&mut self, op: OpId, result: Result<DiskReply, DiskError>, out: &mut impl Output) -> Option<StoreEvent> {
+    /// Handles the completion of an operation. An end from another boot, or one that is not
+    /// awaited, changes nothing.
+    pub fn disk_done(
+        &mut self,
+        op: OpId,
+        result: Result<DiskReply, DiskError>,
+        out: &mut impl Output,
+    ) -> Option<StoreEvent> {
         if let Some(failed) = self.note_end(op, &result, out) {
             return Some(failed);
         }
@@ -343,7 +381,11 @@ impl Wal {
     }
 
     #[cold]
-    fn read_done(&mut self, result: Result<DiskReply, DiskError>, out: &mut impl Output) -> Option<StoreEvent> {
+    fn read_done(
+        &mut self,
+        result: Result<DiskReply, DiskError>,
+        out: &mut impl Output,
+    ) -> Option<StoreEvent> {
         self.reading = None;
         let WalState::Open(log) = &mut self.state else { return None };
         let doing = "reading an entry back";
@@ -362,7 +404,11 @@ impl Wal {
     }
 
     #[cold]
-    fn repaired(&mut self, result: Result<DiskReply, DiskError>, out: &mut impl Output) -> Option<StoreEvent> {
+    fn repaired(
+        &mut self,
+        result: Result<DiskReply, DiskError>,
+        out: &mut impl Output,
+    ) -> Option<StoreEvent> {
         self.repairs = None;
         let WalState::Open(log) = &mut self.state else { return None };
         match log.repairs.as_mut()?.done(result, &log.places) {
@@ -398,15 +444,16 @@ impl Wal {
         OpId { boot: self.boot, seq: self.ops }
     }
 
-    /// Handles the result of a recovery's operation. Also handles the results of operations that ended before the recovery requested
-    /// them.
+    /// Handles the result of a recovery's operation. Also handles the results of operations that
+    /// ended before the recovery requested them.
     fn recover(
         &mut self,
         mut result: Result<DiskReply, DiskError>,
         out: &mut impl Output,
     ) -> Result<Option<StoreEvent>, StoreError> {
         while let WalState::Recovering(recovery) = &mut self.state {
-            let reply = result.map_err(|error| StoreError::Disk { doing: recovery.doing(), error })?;
+            let reply =
+                result.map_err(|error| StoreError::Disk { doing: recovery.doing(), error })?;
             match recovery.step(reply)? {
                 Next::Do { op: what, ahead } => {
                     let begun = self.ahead.take().filter(|begun| begun.what == what);

@@ -1,7 +1,9 @@
-//! The same stream of values, if a [`LogStore`](crate::store::log_store::LogStore) keeps it in the place of the segments.
+//! The same stream of values, if a [`LogStore`](crate::store::log_store::LogStore) keeps it in the
+//! place of the segments.
 //!
-//! The store's operations are numbered with those of the disk. They wait here until the driver takes them, because an
-//! [`Output`] carries only operations on files. Not here: the choice of the next one ([`crate::store::log_store`]).
+//! The store's operations are numbered with those of the disk. They wait here until the driver
+//! takes them, because an [`Output`] carries only operations on files. Not here: the choice of the
+//! next one ([`crate::store::log_store`]).
 
 use std::collections::VecDeque;
 use std::io;
@@ -46,7 +48,10 @@ impl Outside {
 impl Wal {
     /// Like [`Self::boot`], for a log in a user's store.
     pub(crate) fn boot_outside(options: Options, boot: BootNumber, out: &mut impl Output) -> Self {
-        let outside = Outside { phase: OutsidePhase::Opening(Box::new(Opening::new(options))), ops: VecDeque::new() };
+        let outside = Outside {
+            phase: OutsidePhase::Opening(Box::new(Opening::new(options))),
+            ops: VecDeque::new(),
+        };
         Self::begin(options, boot, WalState::Outside(Box::new(outside)), DiskOp::List, out)
     }
 
@@ -61,8 +66,14 @@ impl Wal {
         if let OutsidePhase::Stopped(stop) = &outside.phase { Some(stop) } else { None }
     }
 
-    /// Handles the completion of an operation of the log store. An end that is not awaited changes nothing.
-    pub(crate) fn log_done(&mut self, op: OpId, result: io::Result<LogReply>, out: &mut impl Output) -> Option<StoreEvent> {
+    /// Handles the completion of an operation of the log store. An end that is not awaited changes
+    /// nothing.
+    pub(crate) fn log_done(
+        &mut self,
+        op: OpId,
+        result: io::Result<LogReply>,
+        out: &mut impl Output,
+    ) -> Option<StoreEvent> {
         let is_read = self.reading.take_if(|reading| *reading == op).is_some();
         if !is_read {
             self.waiting_for.take_if(|awaited| *awaited == op)?;
@@ -80,7 +91,11 @@ impl Wal {
     }
 
     /// Handles the completion of a start's operation on the folder.
-    pub(super) fn folder_done(&mut self, result: Result<DiskReply, DiskError>, out: &mut impl Output) -> Option<StoreEvent> {
+    pub(super) fn folder_done(
+        &mut self,
+        result: Result<DiskReply, DiskError>,
+        out: &mut impl Output,
+    ) -> Option<StoreEvent> {
         let OutsidePhase::Opening(opening) = &mut self.outside()?.phase else { return None };
         let next = match result {
             Ok(reply) => opening.disk_done(reply),

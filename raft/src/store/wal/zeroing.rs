@@ -1,19 +1,22 @@
 //! Zeroing ahead: reserved space is overwritten with zeros before frames are written there.
 //!
-//! A file system records which reserved blocks were never written. A small frame in such a block must wait until that
-//! record is changed, and its sync takes 1.5 times as long. So many blocks are written at once, with the zeros that they
-//! read as anyway. The frames that follow find written blocks. A long frame changes the record once for many blocks of its
-//! own. It gains less than its zeros would cost.
+//! A file system records which reserved blocks were never written. A small frame in such a block
+//! must wait until that record is changed, and its sync takes 1.5 times as long. So many blocks are
+//! written at once, with the zeros that they read as anyway. The frames that follow find written
+//! blocks. A long frame changes the record once for many blocks of its own. It gains less than its
+//! zeros would cost.
 //!
-//! Not here: the operations ([`super::log`]), their state after a crash ([`crate::store::recovery`]).
+//! Not here: the operations ([`super::log`]), their state after a crash
+//! ([`crate::store::recovery`]).
 
 use std::ops::Range;
 
-/// Zeros are written for this many frames of the next frame's length, up to the configured limit. More zeros would save
-/// little, and a batch waits for them.
+/// Zeros are written for this many frames of the next frame's length, up to the configured limit.
+/// More zeros would save little, and a batch waits for them.
 const FRAMES: u64 = 512;
 
-/// Nothing is zeroed if the limit has room for fewer frames than this. So at most one batch in a hundred waits for zeros.
+/// Nothing is zeroed if the limit has room for fewer frames than this. So at most one batch in a
+/// hundred waits for zeros.
 const FRAMES_MIN: u64 = 128;
 
 /// The unit in which file systems reserve space and record writes.
@@ -34,8 +37,8 @@ impl Zeroing {
         Self { reserved_bytes, end: 0 }
     }
 
-    /// The range to zero and sync before a frame is written, if any. Its length is at most about `bytes_max`; with 0
-    /// nothing is zeroed.
+    /// The range to zero and sync before a frame is written, if any. Its length is at most about
+    /// `bytes_max`; with 0 nothing is zeroed.
     #[inline]
     pub(super) fn ahead_of(&self, frame: Range<u64>, bytes_max: u64) -> Option<Range<u64>> {
         let frame_bytes = frame.end - frame.start;
@@ -78,7 +81,10 @@ mod tests {
         assert_eq!(zeroing.ahead_of(frame(259 * KIB, 2 * KIB), MAX), Some(260 * KIB..1284 * KIB));
         assert_eq!(zeroing.ahead_of(frame(260 * KIB, 16 * KIB), MAX), Some(260 * KIB..2308 * KIB));
         // Meanwhile, long frames were written beyond the zeros.
-        assert_eq!(zeroing.ahead_of(frame(9 << 20, 512), MAX), Some(9 << 20..(9 << 20) + 256 * KIB));
+        assert_eq!(
+            zeroing.ahead_of(frame(9 << 20, 512), MAX),
+            Some(9 << 20..(9 << 20) + 256 * KIB)
+        );
     }
 
     #[test]
@@ -97,7 +103,11 @@ mod tests {
         assert_eq!(zeroing.ahead_of(frame(512, 512), MAX), Some(512..5_000));
         zeroing.note_zeroed_to(5_000);
         for offset in [4_096, 4_608, 5_120] {
-            assert_eq!(zeroing.ahead_of(frame(offset, 1_024), MAX), None, "a boot may have other options than the one before");
+            assert_eq!(
+                zeroing.ahead_of(frame(offset, 1_024), MAX),
+                None,
+                "a boot may have other options than the one before"
+            );
         }
     }
 

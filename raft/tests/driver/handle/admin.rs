@@ -5,7 +5,9 @@ use squall_raft::node::request::Refused;
 use squall_raft::server::handle::restore;
 use squall_raft::{BuildError, Failure, Folder, Raft, Snapshot};
 
-use crate::handle::hosts::{LIST, LONG, Notes, SHORT, THREE_VOTERS, assert_says, hosts, members, notes, three, write};
+use crate::handle::hosts::{
+    LIST, LONG, Notes, SHORT, THREE_VOTERS, assert_says, hosts, members, notes, three, write,
+};
 use crate::kit::{in_time, until, unused_path};
 
 /// Repeats an order for a node that is starting, and may not have opened its port yet.
@@ -27,17 +29,25 @@ async fn an_operator_adds_demotes_promotes_and_replaces() {
     let rafts = three::<Notes>(&hosts).await;
     let client = hosts[0].client().await;
     let wait = |at: usize| hosts[at].builder::<Notes>().wait_until_added().start();
-    let (fourth, id) = tokio::join!(biased; wait(3), once_it_listens(async || client.add_learner("d:1").await));
+    let (fourth, id) =
+        tokio::join!(biased; wait(3), once_it_listens(async || client.add_learner("d:1").await));
     assert_eq!(id, Ok(fourth.as_ref().unwrap().id()));
     assert_eq!(members(&rafts[0]).await, format!("{THREE_VOTERS}, learner d:1"));
     assert_eq!(rafts[1].add("d:1").await, id);
     assert_eq!(rafts[1].add("d:1").await, Err(Failure::Change(ChangeError::Nothing)));
-    let (_fifth, replaced) = tokio::join!(biased; wait(4), once_it_listens(async || rafts[2].replace("a:1", "e:1").await));
+    let (_fifth, replaced) = tokio::join!(
+        biased; wait(4), once_it_listens(async || rafts[2].replace("a:1", "e:1").await)
+    );
     replaced.unwrap();
     rafts[1].change(Change::default().learner(rafts[1].id())).await.unwrap();
     drop(rafts);
-    let (second, _third) = (hosts[1].start::<Notes>(&LIST).await, hosts[2].start::<Notes>(&LIST).await);
-    assert_eq!(members(&second).await, "learner b:1, voter c:1, voter d:1, voter e:1", "a restart changes no role");
+    let (second, _third) =
+        (hosts[1].start::<Notes>(&LIST).await, hosts[2].start::<Notes>(&LIST).await);
+    assert_eq!(
+        members(&second).await,
+        "learner b:1, voter c:1, voter d:1, voter e:1",
+        "a restart changes no role"
+    );
 }
 
 #[tokio::test]
@@ -61,7 +71,15 @@ async fn a_removed_member_stops_and_does_not_come_back_by_a_restart() {
 async fn a_member_that_leaves_may_keep_running_and_passes_calls_on() {
     let [a, b] = hosts();
     let a = a.start_steady().await;
-    let b = b.builder::<Notes>().join("a:1").learner().keep_running_when_removed().start().await.unwrap().within(LONG);
+    let b = b
+        .builder::<Notes>()
+        .join("a:1")
+        .learner()
+        .keep_running_when_removed()
+        .start()
+        .await
+        .unwrap()
+        .within(LONG);
     assert_eq!(b.remove(b.id()).await, Ok(b.id()));
     until("that it knows of its removal", || b.status().is_removed).await;
     assert!(tokio::time::timeout(SHORT, b.ended()).await.is_err());
@@ -79,8 +97,9 @@ async fn each_mistake_of_an_operator_has_its_error() {
     assert_says(a.add("d:1").await.unwrap_err(), "d:1: found a member of cluster");
     let silent = c.id();
     drop(c);
-    let is_missed =
-        |raft: &Raft<Notes>| raft.status().member(silent).unwrap().last_contact.is_some_and(|span| span.as_secs() >= 1);
+    let is_missed = |raft: &Raft<Notes>| {
+        raft.status().member(silent).unwrap().last_contact.is_some_and(|span| span.as_secs() >= 1)
+    };
     until("that the leader misses it", || [&a, &b].into_iter().any(is_missed)).await;
     // An election on a busy machine hides the answer.
     let definite = async {
@@ -107,7 +126,10 @@ async fn the_leadership_is_handed_over_and_orders_reach_one_member() {
     }
     client.hand_over().await.unwrap();
     assert!(matches!(client.snapshot("b:1").await, Ok(Snapshot::Taken(_))));
-    assert_eq!(rafts.each_ref().map(|raft| raft.status().snapshot.index.0 > 0), [false, true, false]);
+    assert_eq!(
+        rafts.each_ref().map(|raft| raft.status().snapshot.index.0 > 0),
+        [false, true, false]
+    );
     while rafts[0].campaign().await != Err(Failure::Refused(Refused::MayNotCampaign)) {
         rafts[0].barrier().await.unwrap();
     }
@@ -125,15 +147,29 @@ async fn a_backup_of_a_running_cluster_begins_a_new_one() {
         bytes.extend_from_slice(&piece);
     }
     let into = |name: &str| Folder::open(&unused_path(name)).unwrap();
-    assert_says(restore(&bytes[..bytes.len() - 1], into("cut")).unwrap_err(), "found a damaged or incomplete backup");
+    assert_says(
+        restore(&bytes[..bytes.len() - 1], into("cut")).unwrap_err(),
+        "found a damaged or incomplete backup",
+    );
     assert_says(restore(&b"a letter"[..], into("letter")).unwrap_err(), "found no backup");
 
     let path = unused_path("restored");
     let restored = restore(&bytes[..], Folder::open(&path).unwrap()).unwrap();
-    assert_eq!((restored.index, restored.cluster == rafts[0].status().cluster), (backup.index(), false));
-    assert_says(restore(&bytes[..], Folder::open(&path).unwrap()).unwrap_err(), "expected an empty folder");
+    assert_eq!(
+        (restored.index, restored.cluster == rafts[0].status().cluster),
+        (backup.index(), false)
+    );
+    assert_says(
+        restore(&bytes[..], Folder::open(&path).unwrap()).unwrap_err(),
+        "expected an empty folder",
+    );
     let first = Raft::<Notes>::builder(&path).start().await.unwrap().within(LONG);
-    let second =
-        Raft::<Notes>::builder(unused_path("beside")).join(first.address()).join_within(LONG).start().await.unwrap().within(LONG);
+    let second = Raft::<Notes>::builder(unused_path("beside"))
+        .join(first.address())
+        .join_within(LONG)
+        .start()
+        .await
+        .unwrap()
+        .within(LONG);
     assert_eq!((write(&second, "").await, notes(&second).await.len()), (2, 700_001));
 }

@@ -1,4 +1,5 @@
-//! One deployment has one cluster: shared names, load balancers, lists that differ, copied folders and reused addresses.
+//! One deployment has one cluster: shared names, load balancers, lists that differ, copied folders
+//! and reused addresses.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -12,13 +13,17 @@ use squall_raft::server::stores::MemSnapshots;
 use squall_raft::status::ProblemKind;
 use squall_raft::{Builder, ClusterClient, ClusterId, Folder, Native, Raft};
 
-use crate::handle::hosts::{Host, LIST, LONG, Notes, SHORT, THREE_VOTERS, assert_says, hosts, members, notes, three, write};
+use crate::handle::hosts::{
+    Host, LIST, LONG, Notes, SHORT, THREE_VOTERS, assert_says, hosts, members, notes, three, write,
+};
 use crate::kit::{until, unused_path};
 
-/// Longer than a bootstrapper waits for a call, and than a client needs to look at its addresses again.
+/// Longer than a bootstrapper waits for a call, and than a client needs to look at its addresses
+/// again.
 const A_WHILE: Duration = Duration::from_secs(3);
 
-/// `name:1` resolves to all of `behind`, and `balancer:1` passes each connection to the next of them. `www.a:1` is `a:1`.
+/// `name:1` resolves to all of `behind`, and `balancer:1` passes each connection to the next of
+/// them. `www.a:1` is `a:1`.
 #[derive(Clone)]
 struct Service {
     network: MemNetwork,
@@ -51,20 +56,36 @@ impl Accept for Bound {
 
 impl Network for Service {
     fn listen<'a>(&'a self, address: &'a str) -> Operation<'a, Box<dyn Accept>> {
-        Box::pin(async move { Ok(Box::new(Bound(self.network.at(&self.at).listen(address).await?, address.to_owned())) as _) })
+        Box::pin(async move {
+            Ok(
+                Box::new(Bound(
+                    self.network.at(&self.at).listen(address).await?,
+                    address.to_owned(),
+                )) as _,
+            )
+        })
     }
 
     fn dial<'a>(&'a self, address: &'a str) -> Operation<'a, Connection> {
         let behind = self.behind.lock().unwrap();
         let next = || behind[self.turn.fetch_add(1, Ordering::Relaxed) % behind.len()];
-        let (from, to) = if address == "balancer:1" { ("proxy:9", next()) } else { (&*self.at, address) };
+        let (from, to) =
+            if address == "balancer:1" { ("proxy:9", next()) } else { (&*self.at, address) };
         Box::pin(async move { self.network.at(from).dial(to).await })
     }
 
     fn addresses<'a>(&'a self, name: &'a str) -> Operation<'a, Vec<String>> {
-        let all = if name == "name:1" { self.behind.lock().unwrap().clone() } else { vec![name.trim_start_matches("www.")] };
+        let all = if name == "name:1" {
+            self.behind.lock().unwrap().clone()
+        } else {
+            vec![name.trim_start_matches("www.")]
+        };
         Box::pin(async move {
-            if all.is_empty() { Err(ErrorKind::NotFound.into()) } else { Ok(all.into_iter().map(str::to_owned).collect()) }
+            if all.is_empty() {
+                Err(ErrorKind::NotFound.into())
+            } else {
+                Ok(all.into_iter().map(str::to_owned).collect())
+            }
         })
     }
 }
@@ -99,7 +120,11 @@ fn outside(host: &Host) -> Standard {
 async fn a_shared_name_or_a_balancer_founds_nothing_without_the_number_of_nodes() {
     let case = |list, behind: &'static [&'static str], listen| async move {
         let [a, b, c] = hosts();
-        let refusal = refusal_beside(node(&a, behind, list).listen(listen), [node(&b, &LIST, list), node(&c, &LIST, list)]).await;
+        let refusal = refusal_beside(
+            node(&a, behind, list).listen(listen),
+            [node(&b, &LIST, list), node(&c, &LIST, list)],
+        )
+        .await;
         assert_says(refusal, "give their number with `Builder::expect_nodes`");
     };
     tokio::join!(
@@ -116,12 +141,20 @@ async fn a_name_that_resolves_late_and_in_part_and_a_number_found_one_cluster() 
     for written in 1..=2 {
         let services = hosts.each_ref().map(|host| service(host, &[]));
         let start = |at: usize| {
-            started(hosts[at].builder().network(services[at].clone()).listen("0.0.0.0:1").join("name:1").expect_nodes(3))
+            started(
+                hosts[at]
+                    .builder()
+                    .network(services[at].clone())
+                    .listen("0.0.0.0:1")
+                    .join("name:1")
+                    .expect_nodes(3),
+            )
         };
         let resolve = async {
             for step in 0..3 {
                 tokio::time::sleep(2 * SHORT).await;
-                (0..3).for_each(|at| services[at].behind.lock().unwrap().push(LIST[(at + step) % 3]));
+                (0..3)
+                    .for_each(|at| services[at].behind.lock().unwrap().push(LIST[(at + step) % 3]));
             }
         };
         let (a, _b, c, ()) = tokio::join!(start(0), start(1), start(2), resolve);
@@ -148,7 +181,8 @@ async fn nodes_start_through_a_balancer_and_a_client_needs_nothing_else() {
         assert_eq!(client.apply::<Notes>("one".into()).await.unwrap().answer.0, written);
         drop(client.hand_over().await);
     }
-    let mut addresses = Vec::from_iter(client.statuses().await.into_iter().map(|(_, address, _)| address));
+    let mut addresses =
+        Vec::from_iter(client.statuses().await.into_iter().map(|(_, address, _)| address));
     addresses.sort();
     assert_eq!(addresses, LIST);
 }
@@ -156,16 +190,29 @@ async fn nodes_start_through_a_balancer_and_a_client_needs_nothing_else() {
 #[tokio::test]
 async fn lists_that_overlap_and_differ_found_nothing() {
     let [a, b, c] = hosts();
-    let refusal = refusal_beside(node(&a, &[], "a:1,b:1"), [node(&b, &[], "a:1,b:1,c:1"), node(&c, &[], "b:1,c:1")]).await;
+    let refusal = refusal_beside(
+        node(&a, &[], "a:1,b:1"),
+        [node(&b, &[], "a:1,b:1,c:1"), node(&c, &[], "b:1,c:1")],
+    )
+    .await;
     assert_says(refusal, "b:1: found a list that reaches other nodes");
 }
 
 #[tokio::test]
 async fn a_list_may_spell_each_node_twice_and_leave_the_founding_to_one() {
     let [a, b, c] = hosts();
-    let start = |host, bootstraps| node(host, &[], "a:1,b:1,c:1,www.a:1,www.b:1,www.c:1").may_found(bootstraps);
-    assert_says(refusal_beside(start(&a, false), [start(&b, false), start(&c, false)]).await, "forbid this node to bootstrap");
-    let rafts = tokio::join!(started(start(&a, false)), started(start(&b, true)), started(start(&c, false)));
+    let start = |host, bootstraps| {
+        node(host, &[], "a:1,b:1,c:1,www.a:1,www.b:1,www.c:1").may_found(bootstraps)
+    };
+    assert_says(
+        refusal_beside(start(&a, false), [start(&b, false), start(&c, false)]).await,
+        "forbid this node to bootstrap",
+    );
+    let rafts = tokio::join!(
+        started(start(&a, false)),
+        started(start(&b, true)),
+        started(start(&c, false))
+    );
     assert_eq!(members(&rafts.0).await, THREE_VOTERS);
 }
 
@@ -181,7 +228,9 @@ async fn a_founder_that_restarts_still_waits_for_most_of_its_list() {
     };
     tokio::select! {
         biased;
-        rafts = async { tokio::join!(started(bootstrapper()), started(node(&b, &[], "a:1,b:1").learner())) } => panic!("{rafts:?}"),
+        rafts = async {
+            tokio::join!(started(bootstrapper()), started(node(&b, &[], "a:1,b:1").learner()))
+        } => panic!("{rafts:?}"),
         () = has_founded => {}
     }
     assert_says(refusal(bootstrapper()).await, "has not joined");
@@ -196,7 +245,10 @@ async fn another_deployment_at_the_address_of_a_member_does_not_join() {
     hosts[2].wipe();
     let staging = |at: usize| node(&hosts[at], &[], "c:1,d:1,e:1");
     let patient = |at| staging(at).election_timeout(LONG / 10);
-    assert_says(refusal_beside(patient(2), [patient(3), patient(4)]).await, "expects a member here");
+    assert_says(
+        refusal_beside(patient(2), [patient(3), patient(4)]).await,
+        "expects a member here",
+    );
     let start = |at| started(staging(at).cluster(ClusterId(7)));
     let rafts = tokio::join!(start(2), start(3), start(4));
     assert_eq!((notes(&rafts.0).await.as_str(), members(&a).await.as_str()), ("", THREE_VOTERS));
@@ -204,25 +256,32 @@ async fn another_deployment_at_the_address_of_a_member_does_not_join() {
     let crossed = ClusterClient::connect(outside(&hosts[0]), "c:1,a:1,b:1").await;
     assert_says(crossed.err().unwrap(), "give the addresses of one cluster only");
     let statuses = ClusterClient::statuses_at(outside(&hosts[0]), "name:1").await;
-    assert_eq!(Vec::from_iter(statuses.into_iter().map(|(_, status)| status.unwrap().cluster.0 == 7)), [false, false, true]);
+    assert_eq!(
+        Vec::from_iter(statuses.into_iter().map(|(_, status)| status.unwrap().cluster.0 == 7)),
+        [false, false, true]
+    );
 }
 
 #[tokio::test]
 async fn members_with_the_data_start_beside_a_first_node_that_has_begun_empty() {
     let [mut a, b, c] = hosts();
     let start = |host: &Host| node(host, &[], "a:1").cluster(ClusterId(7));
-    let (first, second, third) = (started(start(&a)).await, started(start(&b)).await, started(start(&c)).await);
+    let (first, second, third) =
+        (started(start(&a)).await, started(start(&b)).await, started(start(&c)).await);
     write(&first, "one").await;
     drop(first);
     a.wipe();
     // The members call it, and they have its list.
-    let first = started(start(&a).tune_limits(|limits| limits.redial_max_ns = 20_000_000_000)).await;
+    let first =
+        started(start(&a).tune_limits(|limits| limits.redial_max_ns = 20_000_000_000)).await;
     assert_eq!([notes(&first).await, notes(&second).await, notes(&third).await], ["one"; 3]);
     drop((first, second, third));
     a.wipe();
-    let (empty, second, _third) = (started(start(&a)).await, started(start(&b)).await, started(start(&c)).await);
+    let (empty, second, _third) =
+        (started(start(&a)).await, started(start(&b)).await, started(start(&c)).await);
     assert_eq!([notes(&second).await, notes(&empty).await], ["one", ""]);
-    let is_split = || second.status().problems.iter().any(|problem| problem.kind == ProblemKind::Split);
+    let is_split =
+        || second.status().problems.iter().any(|problem| problem.kind == ProblemKind::Split);
     until("that the status names the split", is_split).await;
     drop(empty);
     until("that the problem ends", || !is_split()).await;
@@ -274,7 +333,10 @@ async fn two_copies(name: &str) -> [PathBuf; 2] {
 }
 
 fn in_folder(host: &Host, path: &Path) -> Builder<Notes> {
-    Raft::builder(path).network(host.network.at(&host.address)).listen(&host.address).join_within(LONG)
+    Raft::builder(path)
+        .network(host.network.at(&host.address))
+        .listen(&host.address)
+        .join_within(LONG)
 }
 
 #[tokio::test]
@@ -303,15 +365,31 @@ async fn copies_that_meet_later_halt_and_keep_their_data() {
     let ([a, b], paths) = (hosts(), two_copies("later").await);
     a.network.disconnect("a:1", "b:1");
     // Only one of them knows the other's address.
-    let (first, second) = (started(in_folder(&a, &paths[0]).join("a:1,b:1")).await, started(in_folder(&b, &paths[1])).await);
-    assert!(ClusterClient::connect(Standard::new(Native::without_disk(), a.network.at("z:1")), "a:1,b:1").await.is_err());
+    let (first, second) = (
+        started(in_folder(&a, &paths[0]).join("a:1,b:1")).await,
+        started(in_folder(&b, &paths[1])).await,
+    );
+    assert!(
+        ClusterClient::connect(
+            Standard::new(Native::without_disk(), a.network.at("z:1")),
+            "a:1,b:1"
+        )
+        .await
+        .is_err()
+    );
     tokio::join!(write(&first, "a"), write(&second, "b"));
     a.network.connect_all();
     for raft in [first, second] {
-        assert_says(tokio::time::timeout(LONG, raft.ended()).await.unwrap(), "a copy of this folder");
+        assert_says(
+            tokio::time::timeout(LONG, raft.ended()).await.unwrap(),
+            "a copy of this folder",
+        );
         raft.shutdown().await.unwrap_err();
     }
-    let (_kept, joined) = tokio::join!(started(in_folder(&b, &paths[1]).join("a:1,b:1")), started(node(&a, &[], "a:1,b:1")));
+    let (_kept, joined) = tokio::join!(
+        started(in_folder(&b, &paths[1]).join("a:1,b:1")),
+        started(node(&a, &[], "a:1,b:1"))
+    );
     assert_eq!(notes(&joined).await, "one b");
     assert_eq!(notes(&started(in_folder(&hosts::<1>()[0], &paths[0])).await).await, "one a");
 }
@@ -324,7 +402,10 @@ async fn a_client_does_not_move_to_a_copy() {
     client.apply::<Notes>("two".into()).await.unwrap();
     first.shutdown().await.unwrap();
     let second = started(in_folder(&a, &paths[1])).await;
-    until("that the client names the copy", || client.troubles().values().any(|why| why.to_string().contains("a copy"))).await;
+    until("that the client names the copy", || {
+        client.troubles().values().any(|why| why.to_string().contains("a copy"))
+    })
+    .await;
     second.shutdown().await.unwrap();
     let _again = started(in_folder(&a, &paths[0])).await;
     until("that the client is back", || client.troubles().is_empty()).await;

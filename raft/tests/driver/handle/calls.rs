@@ -89,15 +89,27 @@ async fn a_command_without_a_quorum_is_unknown_and_never_called_a_failure() {
 #[tokio::test]
 async fn a_barrier_waits_for_a_command_that_is_accepted_and_not_yet_committed() {
     let ([a, b], gate) = (hosts(), Arc::new(tokio::sync::Mutex::new(())));
-    let a = a.steady().log_store(Gated(MemLog::new(), Arc::clone(&gate))).start().await.unwrap().within(LONG);
+    let a = a
+        .steady()
+        .log_store(Gated(MemLog::new(), Arc::clone(&gate)))
+        .start()
+        .await
+        .unwrap()
+        .within(LONG);
     let b = b.builder::<Notes>().join("a:1").learner().start().await.unwrap().within(LONG);
     write(&a, "first").await;
     let closed = gate.lock().await;
-    in_time("an entry", async { while !a.within(SHORT).apply("slow".into()).await.unwrap_err().is_unknown() {} }).await;
+    in_time("an entry", async {
+        while !a.within(SHORT).apply("slow".into()).await.unwrap_err().is_unknown() {}
+    })
+    .await;
     assert!(matches!(b.within(SHORT).barrier().await, Err(Failure::OutOfTime(_))));
     drop(closed);
     b.barrier().await.unwrap();
-    assert_eq!(b.read_with(Consistency::Local, |notes| notes.0.join(" ")).await.unwrap(), "first slow");
+    assert_eq!(
+        b.read_with(Consistency::Local, |notes| notes.0.join(" ")).await.unwrap(),
+        "first slow"
+    );
 }
 
 #[tokio::test]
@@ -109,12 +121,20 @@ async fn a_read_waits_for_an_index_and_only_the_leader_is_verified() {
         assert!(raft.wait_applied(index).await.unwrap() >= index);
     }
     let far = Consistency::AtLeast(squall_raft::LogIndex(index.0 + 1_000));
-    assert!(matches!(rafts[0].within(SHORT).read_with(far, |_| ()).await, Err(Failure::OutOfTime(_))));
+    assert!(matches!(
+        rafts[0].within(SHORT).read_with(far, |_| ()).await,
+        Err(Failure::OutOfTime(_))
+    ));
     // A busy machine may cause an election at any time.
     loop {
-        let verdicts = <[_; 3]>::from(tokio::join!(rafts[0].verify_leader(), rafts[1].verify_leader(), rafts[2].verify_leader()));
+        let verdicts = <[_; 3]>::from(tokio::join!(
+            rafts[0].verify_leader(),
+            rafts[1].verify_leader(),
+            rafts[2].verify_leader()
+        ));
         let Some(leader) = verdicts.iter().position(Result::is_ok) else { continue };
-        let follows = Err(Failure::Refused(Refused::NotLeader { leader: Some(rafts[leader].id()) }));
+        let follows =
+            Err(Failure::Refused(Refused::NotLeader { leader: Some(rafts[leader].id()) }));
         if verdicts.iter().filter(|verdict| **verdict == follows).count() == 2 {
             break;
         }
@@ -129,10 +149,22 @@ async fn a_client_outside_applies_and_reads_with_types() {
     assert_eq!(client.apply::<Notes>("one".into()).await.unwrap().answer.0, 1);
     assert_eq!(client.read::<Notes>("count".into()).await, Ok((1, 0, 0)));
     assert!(client.read_local::<Notes>("count".into()).await.unwrap().answer.0 <= 1);
-    assert_says(client.read::<Notes>("other".into()).await.unwrap_err(), "found no answer in `Machine::query` of Notes");
+    assert_says(
+        client.read::<Notes>("other".into()).await.unwrap_err(),
+        "found no answer in `Machine::query` of Notes",
+    );
     client.barrier().await.unwrap();
-    assert!(rafts.iter().map(Raft::id).collect::<Vec<_>>().contains(&client.verify_leader().await.unwrap()));
-    assert_eq!(client.command("no command of Notes").await, Err(Failure::Refused(Refused::Unreadable)));
+    assert!(
+        rafts
+            .iter()
+            .map(Raft::id)
+            .collect::<Vec<_>>()
+            .contains(&client.verify_leader().await.unwrap())
+    );
+    assert_eq!(
+        client.command("no command of Notes").await,
+        Err(Failure::Refused(Refused::Unreadable))
+    );
     assert_eq!(notes(&rafts[0]).await, "one");
 }
 
@@ -141,13 +173,19 @@ async fn a_read_that_panics_or_is_dropped_harms_nobody() {
     let [host] = hosts();
     let raft = host.start::<Notes>(&[]).await;
     let reader = raft.clone();
-    assert!(tokio::spawn(async move { reader.read(|notes| notes.0[7].clone()).await }).await.unwrap_err().is_panic());
+    assert!(
+        tokio::spawn(async move { reader.read(|notes| notes.0[7].clone()).await })
+            .await
+            .unwrap_err()
+            .is_panic()
+    );
     let gate = Arc::new(Barrier::new(2));
     let (inside, (began, has_begun)) = (Arc::clone(&gate), tokio::sync::oneshot::channel());
     tokio::select! {
         biased;
         _ = has_begun => {}
-        _ = raft.read(move |_| (began.send(()), inside.wait())) => unreachable!("it waits at the gate"),
+        _ = raft.read(move |_| (began.send(()), inside.wait())) =>
+            unreachable!("it waits at the gate"),
     }
     let open = tokio::task::spawn_blocking(move || gate.wait());
     assert_eq!((write(&raft, "one").await, notes(&raft).await.as_str()), (1, "one"));
@@ -187,8 +225,8 @@ impl Machine for Slow {
     }
 }
 
-/// Runs work that stops at the gate. This runtime has one thread, and the node's lock is taken meanwhile. So the test would hang if
-/// the work held either.
+/// Runs work that stops at the gate. This runtime has one thread, and the node's lock is taken
+/// meanwhile. So the test would hang if the work held either.
 async fn beside_the_node<T>(raft: &Raft<Slow>, work: impl Future<Output = T>) -> T {
     let (closed, before) = (GATE.write(), WAITING.load(Ordering::SeqCst));
     let watch = async {
@@ -203,7 +241,13 @@ async fn beside_the_node<T>(raft: &Raft<Slow>, work: impl Future<Output = T>) ->
 #[tokio::test]
 async fn a_slow_read_save_or_restore_keeps_no_member_from_its_work() {
     let [a, b] = hosts();
-    let first = a.builder::<Slow>().tune(|config| config.snapshots.trailing_entries = 0).start().await.unwrap().within(LONG);
+    let first = a
+        .builder::<Slow>()
+        .tune(|config| config.snapshots.trailing_entries = 0)
+        .start()
+        .await
+        .unwrap()
+        .within(LONG);
     first.apply(()).await.unwrap();
     beside_the_node(&first, first.read(|_| pass_gate())).await.unwrap();
     assert!(matches!(beside_the_node(&first, first.snapshot()).await, Ok(Snapshot::Taken(_))));
@@ -228,7 +272,10 @@ async fn snapshots_are_taken_by_entries_and_by_time_and_a_restart_reads_them() {
     until("that it takes another one", || again.status().snapshot.index >= index).await;
     drop(again);
     let again = Raft::<Notes>::builder(&path).start().await.unwrap().within(LONG);
-    assert_eq!((again.id(), again.read(|notes| notes.0.concat().len()).await), (raft.id(), Ok(240_004)));
+    assert_eq!(
+        (again.id(), again.read(|notes| notes.0.concat().len()).await),
+        (raft.id(), Ok(240_004))
+    );
 }
 
 #[tokio::test]
@@ -236,7 +283,10 @@ async fn calls_after_a_shutdown_say_so_and_a_second_shutdown_is_fine() {
     let rafts = three::<Notes>(&hosts::<3>()).await;
     rafts[1].hand_over_to(rafts[0].id()).await.unwrap();
     let clone = rafts[0].clone();
-    assert_eq!(tokio::join!(rafts[0].shutdown(), clone.shutdown(), clone.ended()), (Ok(()), Ok(()), Failure::Stopped));
+    assert_eq!(
+        tokio::join!(rafts[0].shutdown(), clone.shutdown(), clone.ended()),
+        (Ok(()), Ok(()), Failure::Stopped)
+    );
     assert_eq!(clone.apply("late".into()).await, Err(Failure::Stopped));
     assert_eq!(clone.read(|_| ()).await, Err(Failure::Stopped));
     assert_eq!(clone.members().await, Err(Failure::Stopped));
@@ -248,7 +298,11 @@ async fn calls_after_a_shutdown_say_so_and_a_second_shutdown_is_fine() {
 async fn a_state_machine_of_bytes_runs_on_stores_of_its_own() {
     let ([host], log, snapshots) = (hosts(), MemLog::new(), MemSnapshots::new());
     let start = || {
-        let builder = Raft::builder_for("", "kv", Kv::default()).in_memory(&host.network, &host.address, host.disk.clone());
+        let builder = Raft::builder_for("", "kv", Kv::default()).in_memory(
+            &host.network,
+            &host.address,
+            host.disk.clone(),
+        );
         builder.log_store(log.clone()).snapshot_store(snapshots.clone()).start()
     };
     let raft = start().await.unwrap().within(LONG);
@@ -256,6 +310,7 @@ async fn a_state_machine_of_bytes_runs_on_stores_of_its_own() {
     raft.snapshot().await.unwrap();
     raft.shutdown().await.unwrap();
     let raft = start().await.unwrap().within(LONG);
-    let answer = raft.read(|kv| kv.query(&Operation::Get { key: "sea".into() }.encode())).await.unwrap();
+    let answer =
+        raft.read(|kv| kv.query(&Operation::Get { key: "sea".into() }.encode())).await.unwrap();
     assert_eq!(Answer::decode(&answer), Some(Answer::Value(Some(Bytes::from("calm")))));
 }

@@ -1,4 +1,5 @@
-//! Each change of a type that `docs/types.md` calls safe, in commands and states, across a restart and beside an old member.
+//! Each change of a type that `docs/types.md` calls safe, in commands and states, across a restart
+//! and beside an old member.
 
 use std::fmt::Debug;
 
@@ -106,7 +107,13 @@ enum Flattened {
 
 /// A leader with one sale in its snapshot, and one in its log.
 async fn after_two_sales<M: Machine<Command = Old>>(host: &Host) -> Raft<M> {
-    let raft = host.builder::<M>().tune(|config| config.snapshots.trailing_entries = 0).start().await.unwrap().within(LONG);
+    let raft = host
+        .builder::<M>()
+        .tune(|config| config.snapshots.trailing_entries = 0)
+        .start()
+        .await
+        .unwrap()
+        .within(LONG);
     raft.apply(SALE).await.unwrap();
     raft.snapshot().await.unwrap();
     raft.apply(SALE).await.unwrap();
@@ -117,7 +124,8 @@ async fn learner<M: Machine>(host: &Host) -> Raft<M> {
     host.builder().join("a:1").learner().start().await.unwrap().within(LONG)
 }
 
-/// A new learner reads the sales of an old leader. Then the leader is upgraded, and reads them from its own folder.
+/// A new learner reads the sales of an old leader. Then the leader is upgraded, and reads them from
+/// its own folder.
 async fn reads_old_sales<C, const V: u32>(expected: C)
 where
     C: Serialize + DeserializeOwned + Clone + Debug + PartialEq + Send + 'static,
@@ -133,12 +141,18 @@ where
 
 #[tokio::test]
 async fn variants_and_fields_are_added_and_reordered() {
-    reads_old_sales::<_, 1>(Extended::Sell { note: None, discount: 0, price: 0.1, quantity: 1 }).await;
+    reads_old_sales::<_, 1>(Extended::Sell { note: None, discount: 0, price: 0.1, quantity: 1 })
+        .await;
 }
 
 #[tokio::test]
 async fn fields_get_wider_types() {
-    reads_old_sales::<_, 1>(Widened::Sell { quantity: Some(1), price: Price(0.1_f32.into()), note: None }).await;
+    reads_old_sales::<_, 1>(Widened::Sell {
+        quantity: Some(1),
+        price: Price(0.1_f32.into()),
+        note: None,
+    })
+    .await;
 }
 
 #[tokio::test]
@@ -148,7 +162,8 @@ async fn fields_are_renamed_or_left_out_when_empty() {
 
 #[tokio::test]
 async fn fields_move_into_a_flattened_struct() {
-    reads_old_sales::<_, 1>(Flattened::Sell { line: Line { quantity: 1, price: 0.1 }, note: None }).await;
+    reads_old_sales::<_, 1>(Flattened::Sell { line: Line { quantity: 1, price: 0.1 }, note: None })
+        .await;
 }
 
 /// States with a flattened field, which hides their name from serde.
@@ -191,7 +206,10 @@ async fn a_state_that_gets_a_flattened_field_keeps_the_name_of_its_cluster() {
     assert_eq!(new.apply(SALE).await.unwrap().answer, 3);
 
     leader.shutdown().await.unwrap();
-    assert_says(a.builder::<flat::Stranger>().start().await.unwrap_err(), r#"add `#[serde(expecting = "struct Till")]`"#);
+    assert_says(
+        a.builder::<flat::Stranger>().start().await.unwrap_err(),
+        r#"add `#[serde(expecting = "struct Till")]`"#,
+    );
     let leader = a.start::<flat::Renamed>(&[]).await;
     assert_eq!(leader.apply(SALE).await.unwrap().answer, 4);
     assert_eq!(a.client().await.apply::<flat::Till>(SALE).await.unwrap().answer, 5);
@@ -228,12 +246,17 @@ async fn a_field_is_removed_or_skipped_only_with_a_higher_version() {
         Ok(new) => new.ended().await.to_string(),
         Err(error) => error.to_string(),
     };
-    assert_says(halt, r#"it has the unknown field "note"; a release that adds or removes a field needs a higher `VERSION`"#);
+    assert_says(
+        halt,
+        r#"it has the unknown field "note"; a release that adds or removes a field needs a higher `VERSION`"#,
+    );
 }
 
 /// A local time, as a machine in Paris or in London writes it.
 #[derive(Deserialize)]
-struct Time<const IN_PARIS: bool>(#[expect(dead_code, reason = "each zone writes its own form")] String);
+struct Time<const IN_PARIS: bool>(
+    #[expect(dead_code, reason = "each zone writes its own form")] String,
+);
 
 impl<const IN_PARIS: bool> Serialize for Time<IN_PARIS> {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
@@ -263,6 +286,8 @@ async fn a_leader_refuses_a_new_command_that_it_would_write_shorter() {
     let [host] = hosts();
     let _leader = host.start::<Till<Cached>>(&[]).await;
     let refused = host.client().await.apply::<Till<Cached>>(Cached("filled".to_owned())).await;
-    let Err(Failure::Invalid(why)) = refused else { panic!("found {refused:?}, expected a refusal") };
+    let Err(Failure::Invalid(why)) = refused else {
+        panic!("found {refused:?}, expected a refusal")
+    };
     assert_says(why, "gets shorter when it is decoded and encoded again");
 }

@@ -65,13 +65,22 @@ impl Env for Ahead {
 #[tokio::test]
 async fn timers_and_time_limits_follow_a_given_clock() {
     let ([host], hour) = (hosts(), Duration::from_nanos(HOUR));
-    let env = Ahead(Standard::new(Native::in_memory(host.disk.clone()), host.network.at("a:1")), watch::Sender::new(0));
-    let raft = host.steady().snapshot_interval(hour).start_in(env.clone(), host.disk.next_boot()).await.unwrap();
+    let env = Ahead(
+        Standard::new(Native::in_memory(host.disk.clone()), host.network.at("a:1")),
+        watch::Sender::new(0),
+    );
+    let raft = host
+        .steady()
+        .snapshot_interval(hour)
+        .start_in(env.clone(), host.disk.next_boot())
+        .await
+        .unwrap();
     let index = raft.within(LONG).apply("one".into()).await.unwrap().index;
     assert_eq!(raft.status().snapshot.index, LogIndex(0));
 
     let (patient, jump) = (raft.within(hour), async { env.1.send_replace(2 * HOUR) });
-    let (waited, _) = tokio::join!(biased; in_time("an hour", patient.wait_applied(LogIndex(1_000_000))), jump);
+    let (waited, _) =
+        tokio::join!(biased; in_time("an hour", patient.wait_applied(LogIndex(1_000_000))), jump);
     assert!(matches!(waited, Err(Failure::OutOfTime(_))), "{waited:?}");
     until("a snapshot by time", || raft.status().snapshot.index >= index).await;
 }

@@ -1,4 +1,5 @@
-//! Ceilings on what a command and a query cost, in counts that need no clock. The benches of `ci/etcd` have the times.
+//! Ceilings on what a command and a query cost, in counts that need no clock. The benches of
+//! `ci/etcd` have the times.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
@@ -42,7 +43,8 @@ impl Machine for Sink {
     fn apply(&mut self, _: Counted, _: &Applying) {}
 }
 
-/// The caller encodes it. The leader's gate and each member decode it, and measure it for unknown fields.
+/// The caller encodes it. The leader's gate and each member decode it, and measure it for unknown
+/// fields.
 #[tokio::test]
 async fn a_command_passes_through_cbor_nine_times_at_three_members() {
     let (rafts, mut least) = (three::<Sink>(&hosts::<3>()).await, usize::MAX);
@@ -72,7 +74,8 @@ impl<S: StateMachine> Tap<S> for Counts {
     }
 
     fn input(&mut self, _: LocalTime, input: &Input<Node<S>>) {
-        self.requests.fetch_add(matches!(input, Input::Request { .. } | Input::Requests(_)).into(), SeqCst);
+        self.requests
+            .fetch_add(matches!(input, Input::Request { .. } | Input::Requests(_)).into(), SeqCst);
     }
 }
 

@@ -24,7 +24,8 @@ fn is_full(status: &Status) -> bool {
 #[tokio::test]
 async fn a_cluster_forms_with_queues_of_one() {
     let tune = |limits: &mut Limits| {
-        (limits.control_messages_max, limits.bulk_messages_max, limits.batch_requests_max) = (1, 1, 1);
+        (limits.control_messages_max, limits.bulk_messages_max, limits.batch_requests_max) =
+            (1, 1, 1);
         (limits.sessions_max, limits.session_requests_max, limits.strangers_max) = (1, 1, 1);
     };
     let [a, b, c] = hosts();
@@ -48,8 +49,14 @@ async fn clients_shut_out_neither_members_nor_operators() {
     }
 
     let refused = a.client().await;
-    until("three refusals", || refused.troubles().values().filter(|it| matches!(it, Trouble::Full { .. })).count() == 3).await;
-    assert_says(refused.within(SHORT).barrier().await.unwrap_err(), "a:1 has reached its limit of clients");
+    until("three refusals", || {
+        refused.troubles().values().filter(|it| matches!(it, Trouble::Full { .. })).count() == 3
+    })
+    .await;
+    assert_says(
+        refused.within(SHORT).barrier().await.unwrap_err(),
+        "a:1 has reached its limit of clients",
+    );
 
     assert_eq!(write(&start(&d, tune).await, "joined").await, 1);
     let env = Standard::new(Native::without_disk(), a.network.at("operator:1"));
@@ -82,7 +89,10 @@ async fn an_idle_client_looks_ever_more_rarely_for_a_member_that_is_down() {
     let ([a, b], dials) = (hosts(), Arc::<AtomicUsize>::default());
     let _leader = a.start_steady().await;
     drop(b.builder::<Notes>().join("a:1").learner().start().await.unwrap());
-    let env = Standard::new(Native::without_disk(), Counted(a.network.at("client:1"), Arc::clone(&dials)));
+    let env = Standard::new(
+        Native::without_disk(),
+        Counted(a.network.at("client:1"), Arc::clone(&dials)),
+    );
     let client = ClusterClient::connect(env, "a:1").await.unwrap().within(LONG);
     while client.status("a:1").await.is_err() {
         tokio::time::sleep(SHORT).await;
@@ -90,5 +100,8 @@ async fn an_idle_client_looks_ever_more_rarely_for_a_member_that_is_down() {
 
     dials.store(0, Relaxed);
     tokio::time::sleep(Duration::from_millis(6_500)).await;
-    assert!(dials.load(Relaxed) <= 4, "found {dials:?} looks, expected those after 1, 2, 4 and perhaps 8 s");
+    assert!(
+        dials.load(Relaxed) <= 4,
+        "found {dials:?} looks, expected those after 1, 2, 4 and perhaps 8 s"
+    );
 }

@@ -18,13 +18,25 @@ use crate::stores::watched::Watched;
 #[tokio::test]
 async fn each_refusal_has_its_variant() {
     let [a, b] = hosts();
-    let a = a.steady().tune(|config| config.limits.command_bytes_max = 1_000).start().await.unwrap().within(LONG);
+    let a = a
+        .steady()
+        .tune(|config| config.limits.command_bytes_max = 1_000)
+        .start()
+        .await
+        .unwrap()
+        .within(LONG);
     let b = b.builder::<Notes>().join("a:1").learner().start().await.unwrap().within(LONG);
     assert!(matches!(b.verify_leader().await, Err(Failure::Refused(Refused::NotLeader { .. }))));
-    assert_eq!((a.campaign().await, a.status().is_leader()), (Err(Failure::Refused(Refused::MayNotCampaign)), true));
+    assert_eq!(
+        (a.campaign().await, a.status().is_leader()),
+        (Err(Failure::Refused(Refused::MayNotCampaign)), true)
+    );
     assert_eq!(a.campaign_unless_leader().await, Ok(Campaign::IsLeader));
     assert_eq!(b.campaign_unless_leader().await, Err(Failure::Refused(Refused::MayNotCampaign)));
-    assert_eq!(a.change(Change::default().learner(b.id())).await, Err(Failure::Change(ChangeError::Nothing)));
+    assert_eq!(
+        a.change(Change::default().learner(b.id())).await,
+        Err(Failure::Change(ChangeError::Nothing))
+    );
     assert!(matches!(a.remove("z:1").await, Err(Failure::UnknownMember(_))));
     assert_eq!(a.apply("x".repeat(1_000)).await, Err(Failure::Refused(Refused::TooLarge)));
 
@@ -45,7 +57,10 @@ async fn a_leader_without_room_is_told_from_none() {
     write(&raft, "session").await;
     let _closed = gate.lock().await;
     for raft in [raft.within(SHORT), raft.within(SHORT).without_forwarding()] {
-        in_time("a full queue", async { while !raft.apply("x".repeat(600)).await.unwrap_err().is_busy() {} }).await;
+        in_time("a full queue", async {
+            while !raft.apply("x".repeat(600)).await.unwrap_err().is_busy() {}
+        })
+        .await;
     }
 }
 
@@ -58,12 +73,16 @@ pub async fn cause_of_halt<M: squall_raft::Machine>(raft: &Raft<M>) -> HaltCause
 
 #[tokio::test]
 async fn a_halt_names_the_store_that_has_failed() {
-    let ([a, b], log, snapshots) = (hosts(), Watched::<MemLog>::default(), Watched::<MemSnapshots>::default());
+    let ([a, b], log, snapshots) =
+        (hosts(), Watched::<MemLog>::default(), Watched::<MemSnapshots>::default());
     let a = a.steady().log_store(log.clone()).start().await.unwrap().within(LONG);
     log.notes().fails = "write";
     a.apply("lost".into()).await.unwrap_err();
     assert_eq!(cause_of_halt(&a).await, HaltCause::Log);
-    assert!(matches!(a.ended().await, Failure::Halted(halted) if halted.append_failed() && !halted.vote_failed()));
+    assert!(matches!(
+        a.ended().await,
+        Failure::Halted(halted) if halted.append_failed() && !halted.vote_failed()
+    ));
 
     let b = b.steady().snapshot_store(snapshots.clone()).start().await.unwrap().within(LONG);
     write(&b, "one").await;
@@ -76,7 +95,14 @@ async fn a_halt_names_the_store_that_has_failed() {
 async fn a_failed_vote_is_told_from_a_failed_append() {
     let ([a, b], log) = (hosts(), Watched::<MemLog>::default());
     let (a, network) = (a.start_steady().await, a.network);
-    let b = b.steady().tune(|config| config.elections.pre_vote = false).log_store(log.clone()).join("a:1").start().await.unwrap();
+    let b = b
+        .steady()
+        .tune(|config| config.elections.pre_vote = false)
+        .log_store(log.clone())
+        .join("a:1")
+        .start()
+        .await
+        .unwrap();
     write(&a, "one").await;
     while a.hand_over_to(a.id()).await.is_err() {}
     network.disconnect("a:1", "b:1");
@@ -85,5 +111,8 @@ async fn a_failed_vote_is_told_from_a_failed_append() {
 
     log.notes().fails = "write";
     assert_eq!(cause_of_halt(&b).await, HaltCause::Log);
-    assert!(matches!(b.ended().await, Failure::Halted(halted) if halted.vote_failed() && !halted.append_failed()));
+    assert!(matches!(
+        b.ended().await,
+        Failure::Halted(halted) if halted.vote_failed() && !halted.append_failed()
+    ));
 }

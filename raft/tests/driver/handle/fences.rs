@@ -8,7 +8,10 @@ use crate::kit::{eventually, in_time};
 
 async fn assert_fenced_out(raft: &Raft<Notes>) {
     let client = raft.client().unwrap().within(LONG);
-    for result in [raft.within(LONG).apply("fenced".into()).await, client.apply::<Notes>("fenced".into()).await] {
+    for result in [
+        raft.within(LONG).apply("fenced".into()).await,
+        client.apply::<Notes>("fenced".into()).await,
+    ] {
         assert!(matches!(result, Err(Failure::Refused(Refused::NotLeader { .. }))), "{result:?}");
     }
 }
@@ -55,7 +58,9 @@ async fn the_command_of_a_deposed_leader_is_unknown_and_never_reaches_its_succes
     }
     let depose = async {
         loop {
-            let old = eventually("a leader", || rafts.iter().find(|raft| raft.status().is_leader())).await;
+            let old =
+                eventually("a leader", || rafts.iter().find(|raft| raft.status().is_leader()))
+                    .await;
             let fenced = old.as_leader_of(old.status().term);
             hosts[0].network.isolate(old.address());
             match fenced.apply("stale".into()).await.unwrap_err() {

@@ -18,15 +18,19 @@ async fn start(folder: &Path) -> Raft<Notes> {
     builder.start().await.unwrap().within(LONG)
 }
 
-/// An only member that needs both its snapshot and its log, and the first of its files whose name begins so.
+/// An only member that needs both its snapshot and its log, and the first of its files whose name
+/// begins so.
 async fn member(case: &str, name: &str) -> (Raft<Notes>, PathBuf, PathBuf) {
     let folder = folder(&format!("{case}-{name}"));
     let raft = start(&folder).await;
     write(&raft, "a").await;
     raft.snapshot().await.unwrap();
     write(&raft, "b").await;
-    let files = fs::read_dir(folder.join("log")).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());
-    let file = files.filter(|file| file.starts_with(name) && !file.ends_with(".new")).min().unwrap();
+    let files = fs::read_dir(folder.join("log"))
+        .unwrap()
+        .map(|entry| entry.unwrap().file_name().into_string().unwrap());
+    let file =
+        files.filter(|file| file.starts_with(name) && !file.ends_with(".new")).min().unwrap();
     (raft, folder.join("log").join(file), folder)
 }
 
@@ -49,7 +53,11 @@ fn replace_by_copy(file: &Path) {
 }
 
 fn problem(raft: &Raft<Notes>) -> Option<String> {
-    raft.status().problems.into_iter().find(|problem| problem.kind == ProblemKind::Folder).map(|problem| problem.text)
+    raft.status()
+        .problems
+        .into_iter()
+        .find(|problem| problem.kind == ProblemKind::Folder)
+        .map(|problem| problem.text)
 }
 
 #[tokio::test]
@@ -59,7 +67,11 @@ async fn a_member_replaces_a_lost_file_and_can_then_restart() {
         let snapshot = raft.status().snapshot;
         harm(&file);
         let harmed = fs::read(&file).ok();
-        until(case, || raft.status().snapshot > snapshot || name == "identity" && fs::read(&file).ok() != harmed).await;
+        until(case, || {
+            raft.status().snapshot > snapshot
+                || name == "identity" && fs::read(&file).ok() != harmed
+        })
+        .await;
         until("that the problem ends", || problem(&raft).is_none()).await;
         raft.shutdown().await.unwrap();
         assert_eq!(notes(&start(&folder).await).await, "a b");
@@ -93,7 +105,11 @@ async fn a_member_without_its_log_or_its_identity_halts_and_creates_nothing() {
         case("replaced", "wal", replace_by_copy),
         case("gone", "identity", remove),
         case("gone", "member", remove),
-        case("moved", "wal", |file| fs::rename(file.parent().unwrap(), file.parent().unwrap().with_extension("old")).unwrap()),
+        case("moved", "wal", |file| fs::rename(
+            file.parent().unwrap(),
+            file.parent().unwrap().with_extension("old")
+        )
+        .unwrap()),
     );
 }
 

@@ -17,7 +17,12 @@ use crate::handle::hosts::{LONG, Notes, hosts, write};
 use crate::kit::until;
 
 fn problem<M: Machine>(raft: &Raft<M>, kind: ProblemKind) -> String {
-    raft.status().problems.into_iter().filter(|problem| problem.kind == kind).map(|problem| problem.text).collect()
+    raft.status()
+        .problems
+        .into_iter()
+        .filter(|problem| problem.kind == kind)
+        .map(|problem| problem.text)
+        .collect()
 }
 
 /// Its `tend` panics until a command has repaired it.
@@ -42,7 +47,8 @@ impl Machine for Timers {
 async fn a_panic_in_tend_is_named_until_a_later_run_lasts() {
     let [host] = hosts();
     let raft = host.start::<Timers>(&[]).await;
-    let is_repeated = |text: String| text.contains("a planned panic") && !text.contains("after 1 s");
+    let is_repeated =
+        |text: String| text.contains("a planned panic") && !text.contains("after 1 s");
     until("that the pause grows", || is_repeated(problem(&raft, ProblemKind::Tend))).await;
     raft.apply(()).await.unwrap();
     until("that the problem ends", || raft.status().problems.is_empty()).await;
@@ -52,12 +58,20 @@ async fn a_panic_in_tend_is_named_until_a_later_run_lasts() {
 async fn a_member_whose_state_machine_is_blocked_is_named_until_it_catches_up() {
     static BLOCKS: AtomicBool = AtomicBool::new(false);
     let [a, b] = hosts();
-    let (a, b) = (a.start::<Notes>(&[]).await, b.builder::<Notes>().join("a:1").learner().start().await.unwrap());
+    let (a, b) = (
+        a.start::<Notes>(&[]).await,
+        b.builder::<Notes>().join("a:1").learner().start().await.unwrap(),
+    );
     let ((release, released), reader) = (mpsc::channel::<()>(), b.clone());
-    tokio::spawn(async move { reader.read(move |_| (BLOCKS.swap(true, Ordering::Relaxed), released.recv())).await });
+    tokio::spawn(async move {
+        reader.read(move |_| (BLOCKS.swap(true, Ordering::Relaxed), released.recv())).await
+    });
     until("that the read blocks", || BLOCKS.load(Ordering::Relaxed)).await;
     write(&a, "waits").await;
-    until("that it is named", || problem(&b, ProblemKind::Lagging).contains("does not catch up: it has applied")).await;
+    until("that it is named", || {
+        problem(&b, ProblemKind::Lagging).contains("does not catch up: it has applied")
+    })
+    .await;
     assert_eq!(problem(&a, ProblemKind::Lagging), "");
     drop(release);
     until("that the problem ends", || b.status().problems.is_empty()).await;
@@ -85,7 +99,14 @@ impl LogStore for Gated {
 async fn the_leader_names_a_member_whose_disk_hangs_until_it_catches_up() {
     let ([a, b], gate) = (hosts(), Arc::new(Mutex::new(())));
     let a = a.start::<Notes>(&[]).await;
-    let b = b.builder::<Notes>().log_store(Gated(MemLog::new(), Arc::clone(&gate))).join("a:1").learner().start().await.unwrap();
+    let b = b
+        .builder::<Notes>()
+        .log_store(Gated(MemLog::new(), Arc::clone(&gate)))
+        .join("a:1")
+        .learner()
+        .start()
+        .await
+        .unwrap();
     let closed = gate.lock().await;
     write(&a, "waits").await;
     let words = format!("node {} does not catch up: its log lacks", b.id());
@@ -97,7 +118,13 @@ async fn the_leader_names_a_member_whose_disk_hangs_until_it_catches_up() {
 #[tokio::test]
 async fn an_only_voter_whose_disk_hangs_names_itself() {
     let ([a], gate) = (hosts(), Arc::new(Mutex::new(())));
-    let a = a.builder::<Notes>().log_store(Gated(MemLog::new(), Arc::clone(&gate))).start().await.unwrap().within(LONG);
+    let a = a
+        .builder::<Notes>()
+        .log_store(Gated(MemLog::new(), Arc::clone(&gate)))
+        .start()
+        .await
+        .unwrap()
+        .within(LONG);
     let closed = gate.lock().await;
     tokio::join!(write(&a, "waits"), async {
         until("that it is named", || problem(&a, ProblemKind::Lagging).contains("its disk")).await;
@@ -109,9 +136,14 @@ async fn an_only_voter_whose_disk_hangs_names_itself() {
 async fn alarms_in_the_metrics_end_with_their_causes() {
     let recorder = metrics_exporter_prometheus::PrometheusBuilder::new().build_recorder();
     let _local = metrics::set_default_local_recorder(&recorder);
-    let shows = async |line: String| until(&line, || recorder.handle().render().lines().any(|found| found == line)).await;
+    let shows = async |line: String| {
+        until(&line, || recorder.handle().render().lines().any(|found| found == line)).await
+    };
     let [a, b] = hosts();
-    let (a, b) = (a.start::<Timers>(&[]).await, b.builder::<Timers>().join("a:1").learner().start().await.unwrap());
+    let (a, b) = (
+        a.start::<Timers>(&[]).await,
+        b.builder::<Timers>().join("a:1").learner().start().await.unwrap(),
+    );
     let tend = format!(r#"squall_problem{{node="{}",kind="tend"}}"#, b.id());
     let breaker = format!(r#"squall_peer_breaker_open{{node="{}",peer="{}"}}"#, a.id(), b.id());
     shows(format!("{tend} 1")).await;

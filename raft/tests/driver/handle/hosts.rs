@@ -43,16 +43,21 @@ pub struct Host {
 
 impl Host {
     pub fn builder<M: Machine>(&self) -> Builder<M> {
-        Raft::builder("").in_memory(&self.network, &self.address, self.disk.clone()).join_within(LONG)
+        Raft::builder("")
+            .in_memory(&self.network, &self.address, self.disk.clone())
+            .join_within(LONG)
     }
 
     pub async fn start<M: Machine>(&self, list: &[&str]) -> Raft<M> {
         self.builder().join(list).start().await.unwrap().within(LONG)
     }
 
-    /// An only voter with these settings keeps its leadership, however slow its disk or the machine is.
+    /// An only voter with these settings keeps its leadership, however slow its disk or the machine
+    /// is.
     pub fn steady(&self) -> Builder<Notes> {
-        self.builder().tune(|config| (config.elections.check_quorum, config.timing.disk_stall_ns) = (false, HOUR))
+        self.builder().tune(|config| {
+            (config.elections.check_quorum, config.timing.disk_stall_ns) = (false, HOUR)
+        })
     }
 
     pub async fn start_steady(&self) -> Raft<Notes> {
@@ -74,7 +79,11 @@ pub const LIST: [&str; 3] = ["a:1", "b:1", "c:1"];
 /// Hosts at `a:1`, `b:1` and so on.
 pub fn hosts<const N: usize>() -> [Host; N] {
     let (network, mut names) = (MemNetwork::new(), 'a'..='z');
-    [(); N].map(|()| Host { network: network.clone(), address: format!("{}:1", names.next().unwrap()), disk: MemDisk::new() })
+    [(); N].map(|()| Host {
+        network: network.clone(),
+        address: format!("{}:1", names.next().unwrap()),
+        disk: MemDisk::new(),
+    })
 }
 
 /// Starts the first three hosts with the same list.
@@ -92,8 +101,13 @@ pub async fn notes(raft: &Raft<Notes>) -> String {
 
 /// The members as the leader sees them, without their ids.
 pub async fn members<M: Machine>(raft: &Raft<M>) -> String {
-    let mut members =
-        Vec::from_iter(raft.members().await.unwrap().into_iter().map(|member| (member.address.unwrap(), member.kind)));
+    let mut members = Vec::from_iter(
+        raft.members()
+            .await
+            .unwrap()
+            .into_iter()
+            .map(|member| (member.address.unwrap(), member.kind)),
+    );
     members.sort_by(|one, other| one.0.cmp(&other.0));
     Vec::from_iter(members.iter().map(|(address, kind)| format!("{kind} {address}"))).join(", ")
 }

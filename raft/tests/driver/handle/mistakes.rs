@@ -43,28 +43,50 @@ async fn wrong_settings_are_named_before_a_folder_is_made() {
 async fn without_tls_a_member_listens_on_loopback_only() {
     let network = squall_raft::server::network::MemNetwork::new();
     let path = unused_path("loopback");
-    let at = |address: &str| Raft::<Notes>::builder(&path).network(network.at(address)).listen(address);
-    assert_says(refusal(at("10.0.0.4:7000")).await, "expected a loopback address, `tls`, or `trust_the_network`");
+    let at =
+        |address: &str| Raft::<Notes>::builder(&path).network(network.at(address)).listen(address);
+    assert_says(
+        refusal(at("10.0.0.4:7000")).await,
+        "expected a loopback address, `tls`, or `trust_the_network`",
+    );
     assert_says(refusal(at("0.0.0.0:7000").trust_the_network()).await, "expected `advertise`");
-    assert_eq!(at("10.0.0.4:7000").trust_the_network().start().await.unwrap().address(), "10.0.0.4:7000");
+    assert_eq!(
+        at("10.0.0.4:7000").trust_the_network().start().await.unwrap().address(),
+        "10.0.0.4:7000"
+    );
 }
 
 #[tokio::test]
 async fn a_join_address_of_nobody_or_of_another_cluster_disturbs_nobody() {
     let [a, b, c] = hosts();
     let (first, other) = tokio::join!(a.start::<Notes>(&[]), c.start::<Notes>(&[]));
-    assert_says(refusal(b.builder::<Notes>().join("z:1").join_within(SHORT)).await, "cannot connect to z:1");
+    assert_says(
+        refusal(b.builder::<Notes>().join("z:1").join_within(SHORT)).await,
+        "cannot connect to z:1",
+    );
     assert_says(
         refusal(b.builder::<Other>().join("a:1")).await,
         "a:1: found a cluster of the state machine Notes, expected one of Other",
     );
-    assert_says(refusal(b.builder::<Notes>().join("a:1").cluster(ClusterId(7))).await, "expected one of cluster 7");
-    assert_says(refusal(b.builder::<Notes>().join("a:1,c:1")).await, "c:1: found a member of cluster");
-    assert_says(refusal(b.builder::<Notes>().join("a:1").advertise("c:1")).await, "expected the address of this node");
+    assert_says(
+        refusal(b.builder::<Notes>().join("a:1").cluster(ClusterId(7))).await,
+        "expected one of cluster 7",
+    );
+    assert_says(
+        refusal(b.builder::<Notes>().join("a:1,c:1")).await,
+        "c:1: found a member of cluster",
+    );
+    assert_says(
+        refusal(b.builder::<Notes>().join("a:1").advertise("c:1")).await,
+        "expected the address of this node",
+    );
     drop(b.start::<Notes>(&["a:1"]).await);
     assert_says(refusal(b.builder::<Notes>().join("c:1")).await, "to which this folder belongs");
     let _second = b.start::<Notes>(&["a:1"]).await;
-    assert_eq!([members(&first).await, members(&other).await], ["voter a:1, voter b:1", "voter c:1"]);
+    assert_eq!(
+        [members(&first).await, members(&other).await],
+        ["voter a:1, voter b:1", "voter c:1"]
+    );
 }
 
 #[tokio::test]
@@ -89,14 +111,20 @@ async fn a_folder_that_contradicts_the_settings_loses_nothing() {
     let path = unused_path("contradicted");
     let raft = Raft::<Notes>::builder(&path).start().await.unwrap().within(LONG);
     write(&raft, "one").await;
-    assert_says(refusal(Raft::<Notes>::builder(&path)).await, "found it locked by a running server");
+    assert_says(
+        refusal(Raft::<Notes>::builder(&path)).await,
+        "found it locked by a running server",
+    );
     until("that it has written its peers", || path.join("peers").exists()).await;
     raft.shutdown().await.unwrap();
     assert_says(
         refusal(Raft::<Other>::builder(&path)).await,
         "found the folder of the state machine Notes, expected one of Other",
     );
-    assert_says(refusal(Raft::<Notes>::builder(&path).cluster(ClusterId(7))).await, "expected one of cluster 7");
+    assert_says(
+        refusal(Raft::<Notes>::builder(&path).cluster(ClusterId(7))).await,
+        "expected one of cluster 7",
+    );
 
     let (log, aside) = (path.join("log"), path.join("aside"));
     std::fs::rename(&log, &aside).unwrap();
@@ -104,11 +132,17 @@ async fn a_folder_that_contradicts_the_settings_loses_nothing() {
     for file in ["member", "member-joined"] {
         std::fs::copy(aside.join(file), log.join(file)).unwrap();
     }
-    assert!(matches!(refusal(Raft::<Notes>::builder(&path)).await, BuildError::Halted(_)), "its log is missing");
+    assert!(
+        matches!(refusal(Raft::<Notes>::builder(&path)).await, BuildError::Halted(_)),
+        "its log is missing"
+    );
     std::fs::write(log.join("member"), "garbage").unwrap();
     assert_says(refusal(Raft::<Notes>::builder(&path)).await, "member: found it damaged");
 
     std::fs::remove_dir_all(&log).unwrap();
     std::fs::rename(&aside, &log).unwrap();
-    assert_eq!(notes(&Raft::<Notes>::builder(&path).start().await.unwrap().within(LONG)).await, "one");
+    assert_eq!(
+        notes(&Raft::<Notes>::builder(&path).start().await.unwrap().within(LONG)).await,
+        "one"
+    );
 }

@@ -2,6 +2,7 @@
 
 mod admin;
 mod backups;
+mod bootstrap;
 mod callers;
 mod calls;
 mod changes;
@@ -11,7 +12,6 @@ mod crowds;
 mod errors;
 mod fences;
 mod folder;
-mod bootstrap;
 mod health;
 pub mod hosts;
 mod joining;

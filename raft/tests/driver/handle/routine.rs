@@ -1,4 +1,5 @@
-//! Routine work: machines are replaced, members leave, and operators call and take backups under any settings.
+//! Routine work: machines are replaced, members leave, and operators call and take backups under
+//! any settings.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -9,7 +10,9 @@ use squall_raft::server::network::Standard;
 use squall_raft::server::stores::{MemLog, MemSnapshots};
 use squall_raft::{Applying, BuildError, Builder, ClusterClient, Failure, Folder, Machine, Raft};
 
-use crate::handle::hosts::{Host, LIST, LONG, Notes, SHORT, THREE_VOTERS, assert_says, hosts, members, notes, three, write};
+use crate::handle::hosts::{
+    Host, LIST, LONG, Notes, SHORT, THREE_VOTERS, assert_says, hosts, members, notes, three, write,
+};
 use crate::kit::{until, unused_path};
 
 const SIX: [&str; 6] = ["a:1", "b:1", "c:1", "d:1", "e:1", "f:1"];
@@ -19,7 +22,10 @@ async fn started<M: Machine>(builder: Builder<M>) -> Raft<M> {
 }
 
 /// Starts a bootstrapper, and lets the other hosts join it.
-async fn cluster<M: Machine>(hosts: &[Host], set: impl Fn(Builder<M>) -> Builder<M>) -> Vec<Raft<M>> {
+async fn cluster<M: Machine>(
+    hosts: &[Host],
+    set: impl Fn(Builder<M>) -> Builder<M>,
+) -> Vec<Raft<M>> {
     let mut rafts = Vec::new();
     for host in hosts {
         rafts.push(started(set(host.builder()).join(rafts.first().map(Raft::address))).await);
@@ -56,7 +62,10 @@ async fn each_machine_stops_and_a_new_one_starts_at_once() {
     for new in 3..6 {
         write(&rafts.remove(0), SIX[new]).await;
         rafts.push(hosts[new].start(&SIX[new - 2..=new]).await);
-        assert_eq!(members(&rafts[0]).await, format!("voter {}", SIX[new - 2..=new].join(", voter ")));
+        assert_eq!(
+            members(&rafts[0]).await,
+            format!("voter {}", SIX[new - 2..=new].join(", voter "))
+        );
     }
     assert_eq!(notes(&rafts[2]).await, "d:1 e:1 f:1");
 }
@@ -68,7 +77,10 @@ async fn each_new_machine_starts_before_an_old_one_stops() {
     for new in 3..6 {
         rafts.push(hosts[new].start(&SIX[new - 3..=new]).await);
         rafts.remove(0).shutdown().await.unwrap();
-        assert_eq!(members(&rafts[0]).await, format!("voter {}", SIX[new - 3..=new].join(", voter ")));
+        assert_eq!(
+            members(&rafts[0]).await,
+            format!("voter {}", SIX[new - 3..=new].join(", voter "))
+        );
     }
 }
 
@@ -109,9 +121,12 @@ async fn a_cluster_grows_while_a_member_restarts() {
 
 #[tokio::test]
 async fn a_wiped_member_takes_its_place_under_another_spelling() {
-    let start = |name: &str| Raft::<Notes>::builder(unused_path(&format!("spelt-{name}"))).join_within(LONG);
+    let start = |name: &str| {
+        Raft::<Notes>::builder(unused_path(&format!("spelt-{name}"))).join_within(LONG)
+    };
     let a = started(start("a")).await;
-    let (_b, c) = (started(start("b").join(a.address())).await, started(start("c").join(a.address())).await);
+    let (_b, c) =
+        (started(start("b").join(a.address())).await, started(start("c").join(a.address())).await);
     c.shutdown().await.unwrap();
     let (before, name) = (members(&a).await, c.address().replace("127.0.0.1", "localhost"));
     let _again = started(start("d").listen(c.address()).advertise(&name).join(a.address())).await;
@@ -124,11 +139,18 @@ async fn a_join_without_a_quorum_names_the_remedy_and_later_finds_a_member_that_
     let mut hosts = hosts::<3>();
     let mut rafts = cluster::<Notes>(&hosts[..2], |builder| builder).await;
     // This start leaves a folder with the present addresses, and no member knows the node.
-    let unasked = hosts[2].builder::<Notes>().join("a:1").wait_until_added().join_within(5 * SHORT).start().await;
+    let unasked = hosts[2]
+        .builder::<Notes>()
+        .join("a:1")
+        .wait_until_added()
+        .join_within(5 * SHORT)
+        .start()
+        .await;
     assert_says(unasked.unwrap_err(), "nobody has added it");
     drop(rafts.pop());
     until("that the leader steps down", || rafts[0].status().leader.is_none()).await;
-    let failed = hosts[2].builder::<Notes>().join("a:1").join_within(SHORT).start().await.unwrap_err();
+    let failed =
+        hosts[2].builder::<Notes>().join("a:1").join_within(SHORT).start().await.unwrap_err();
     assert_says(failed, "`squallctl wal revive`");
     drop(rafts);
     hosts[..2].iter_mut().for_each(|host| host.address = host.address.replace(":1", ":2"));
@@ -201,11 +223,15 @@ async fn operate(set: impl Fn(Builder<Notes>) -> Builder<Notes>) {
         write(&rafts[1], &"x".repeat(30_000)).await;
     }
     let outside = hosts[2].client().await;
-    for (at, client) in rafts.iter().map(|raft| raft.client().unwrap()).chain([&outside]).enumerate() {
+    for (at, client) in
+        rafts.iter().map(|raft| raft.client().unwrap()).chain([&outside]).enumerate()
+    {
         let next = &rafts[(at + 1) % 3];
         // A busy machine may cause an election at any time.
-        let is_named =
-            async || client.hand_over_to(next.address()).await.is_ok() && client.verify_leader().await == Ok(next.id());
+        let is_named = async || {
+            client.hand_over_to(next.address()).await.is_ok()
+                && client.verify_leader().await == Ok(next.id())
+        };
         assert!(is_named().await || is_named().await || is_named().await);
         client.barrier().await.unwrap();
         assert_eq!(client.members().await.unwrap().len(), 4);
@@ -228,7 +254,8 @@ async fn operators_call_when_followers_forward() {
 async fn operators_call_under_other_rules_for_elections() {
     operate(|builder| {
         builder.tune(|config| {
-            (config.elections.pre_vote, config.elections.check_quorum, config.elections.priority) = (false, false, 0)
+            (config.elections.pre_vote, config.elections.check_quorum, config.elections.priority) =
+                (false, false, 0)
         })
     })
     .await;
@@ -236,18 +263,32 @@ async fn operators_call_under_other_rules_for_elections() {
 
 #[tokio::test]
 async fn operators_call_with_other_stores_and_frequent_snapshots() {
-    operate(|builder| short_log(builder).snapshot_every(5).log_store(MemLog::new()).snapshot_store(MemSnapshots::new())).await;
+    operate(|builder| {
+        short_log(builder)
+            .snapshot_every(5)
+            .log_store(MemLog::new())
+            .snapshot_store(MemSnapshots::new())
+    })
+    .await;
 }
 
 #[tokio::test]
 async fn operators_call_under_tight_limits() {
     operate(|builder| {
-        let builder = builder.tune_limits(|limits| (limits.codec.message_bytes_max, limits.session_requests_max) = (200_000, 1));
+        let builder = builder.tune_limits(|limits| {
+            (limits.codec.message_bytes_max, limits.session_requests_max) = (200_000, 1)
+        });
         builder.keep_running_when_removed().tune(|config| {
             (config.forward_proposals, config.session_expiry_ns) = (true, 60_000_000_000);
             let limits = &mut config.limits;
-            (limits.sessions_max, limits.session_answers_max, limits.forwards_max, limits.pending_reads_max) = (1, 1, 1, 1);
-            (limits.command_bytes_max, limits.append_bytes_max, limits.append_entries_max) = (40_000, 40_000, 1);
+            (
+                limits.sessions_max,
+                limits.session_answers_max,
+                limits.forwards_max,
+                limits.pending_reads_max,
+            ) = (1, 1, 1, 1);
+            (limits.command_bytes_max, limits.append_bytes_max, limits.append_entries_max) =
+                (40_000, 40_000, 1);
             limits.log_cache_bytes_max = 0;
         })
     })
@@ -327,7 +368,10 @@ async fn a_backup_comes_from_another_member_if_the_leader_refuses() {
     assert!(matches!(download(first.client().unwrap()).await, Err(Failure::Refused(_))));
     let _second = started(b.builder::<Notes>().join("a:1").learner()).await;
     write(&first, "the last note").await;
-    assert_says(String::from_utf8_lossy(&download(first.client().unwrap()).await.unwrap()), "the last note");
+    assert_says(
+        String::from_utf8_lossy(&download(first.client().unwrap()).await.unwrap()),
+        "the last note",
+    );
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -351,7 +395,8 @@ async fn a_backup_during_an_upgrade_is_one_that_the_older_version_reads() {
     first.apply("kept".into()).await.unwrap();
     first.shutdown().await.unwrap();
     let upgraded = hosts[0].start::<Release<2>>(&[]).await;
-    restore(&download(upgraded.client().unwrap()).await.unwrap()[..], Folder::open(&path).unwrap()).unwrap();
+    restore(&download(upgraded.client().unwrap()).await.unwrap()[..], Folder::open(&path).unwrap())
+        .unwrap();
     let restored = started(Raft::<Release<1>>::builder(path).join_within(LONG)).await;
     assert_eq!(restored.read(|release| release.0.clone()).await.unwrap(), "kept");
 }
@@ -359,19 +404,26 @@ async fn a_backup_during_an_upgrade_is_one_that_the_older_version_reads() {
 #[tokio::test]
 async fn a_service_with_stores_of_its_own_starts_from_its_backup() {
     let ([host], old_log, old_snapshots) = (hosts(), MemLog::new(), MemSnapshots::new());
-    let old = started(host.builder::<Notes>().log_store(old_log.clone()).snapshot_store(old_snapshots.clone())).await;
+    let old = started(
+        host.builder::<Notes>().log_store(old_log.clone()).snapshot_store(old_snapshots.clone()),
+    )
+    .await;
     write(&old, "one").await;
     let backup = download(old.client().unwrap()).await.unwrap();
     old.shutdown().await.unwrap();
     for (has_log, has_snapshots) in [(true, true), (true, false), (false, true)] {
-        let (path, log, snapshots) = (unused_path("own-stores"), MemLog::new(), MemSnapshots::new());
+        let (path, log, snapshots) =
+            (unused_path("own-stores"), MemLog::new(), MemSnapshots::new());
         restore(&backup[..], Folder::open(&path).unwrap()).unwrap();
         let builder = |log: &MemLog, snapshots: &MemSnapshots| {
             let builder = Raft::<Notes>::builder(&path).join_within(LONG);
             let builder = if has_log { builder.log_store(log.clone()) } else { builder };
             if has_snapshots { builder.snapshot_store(snapshots.clone()) } else { builder }
         };
-        assert_says(builder(&old_log, &old_snapshots).start().await.unwrap_err(), "store, expected an empty one");
+        assert_says(
+            builder(&old_log, &old_snapshots).start().await.unwrap_err(),
+            "store, expected an empty one",
+        );
         for count in [2, 3] {
             let raft = started(builder(&log, &snapshots)).await;
             assert_eq!(write(&raft, "more").await, count);
@@ -386,5 +438,8 @@ async fn a_handle_that_has_lost_its_log_is_told_remedies_that_it_has() {
     let builder = || host.builder::<Notes>().log_store(MemLog::new());
     started(builder()).await.shutdown().await.unwrap();
     let said = end_of(builder()).await.to_string();
-    assert!(said.contains("`squallctl status`") && said.contains("aside") && !said.contains("renewed"), "{said}");
+    assert!(
+        said.contains("`squallctl status`") && said.contains("aside") && !said.contains("renewed"),
+        "{said}"
+    );
 }

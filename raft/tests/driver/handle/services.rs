@@ -1,4 +1,5 @@
-//! What larger services need of a handle: reads that wait, states in pieces, and work beside the state machine.
+//! What larger services need of a handle: reads that wait, states in pieces, and work beside the
+//! state machine.
 
 use std::sync::Arc;
 
@@ -21,7 +22,9 @@ async fn reads_wait_for_an_entry_beside_a_member_that_is_cut_off() {
         // They are more than a connection has places for.
         let read = |_| {
             let client = client.clone();
-            tokio::spawn(async move { client.read_at_least::<Notes>(last.index.next(), "count".to_owned()).await })
+            tokio::spawn(async move {
+                client.read_at_least::<Notes>(last.index.next(), "count".to_owned()).await
+            })
         };
         let reads = Vec::from_iter((0..300).map(read));
         client.apply::<Notes>("second".to_owned()).await.unwrap();
@@ -74,7 +77,13 @@ async fn a_state_in_pieces_is_restored_and_the_work_beside_it_ends_with_its_memb
             return pages.join(", ");
         }
     };
-    let first = a.builder::<Pages>().tune(|config| config.snapshots.trailing_entries = 0).start().await.unwrap().within(LONG);
+    let first = a
+        .builder::<Pages>()
+        .tune(|config| config.snapshots.trailing_entries = 0)
+        .start()
+        .await
+        .unwrap()
+        .within(LONG);
     pages(&first, 1).await;
     first.apply("note".to_owned()).await.unwrap();
     first.snapshot().await.unwrap();

@@ -20,7 +20,10 @@ async fn the_status_shows_a_peer_that_is_gone_also_from_outside() {
     };
     until("that the leader shows it", || misses(&a) || misses(&b)).await;
     let status = client.status("b:1").await.unwrap();
-    assert_eq!((status.id, status.machine.as_deref(), status.members.len()), (b.id(), Some("Notes"), 3));
+    assert_eq!(
+        (status.id, status.machine.as_deref(), status.members.len()),
+        (b.id(), Some("Notes"), 3)
+    );
     assert_says(&status, &format!("node {} of cluster {}: ", b.id(), status.cluster));
     let all = client.statuses().await;
     assert_eq!(all.iter().filter(|(.., status)| status.is_ok()).count(), 2);
@@ -67,23 +70,37 @@ async fn the_leadership_is_a_stream_that_ends_with_its_member() {
 async fn observers_filter_and_count_and_never_hold_the_member_up() {
     let [a, b] = hosts();
     let raft = a.start::<Notes>(&[]).await;
-    let is_command = |event: &Event| matches!(event, Event::Engine(Observation::Applied { command: Some(_), .. }));
-    let (mut dropping, mut ending) = (raft.observe(is_command, 2, Overflow::Drop), raft.observe(is_command, 2, Overflow::End));
-    let mut changes = raft.observe(|event| matches!(event, Event::Members(_) | Event::Ended(_)), 16, Overflow::End);
+    let is_command = |event: &Event| {
+        matches!(event, Event::Engine(Observation::Applied { command: Some(_), .. }))
+    };
+    let (mut dropping, mut ending) =
+        (raft.observe(is_command, 2, Overflow::Drop), raft.observe(is_command, 2, Overflow::End));
+    let mut changes = raft.observe(
+        |event| matches!(event, Event::Members(_) | Event::Ended(_)),
+        16,
+        Overflow::End,
+    );
     let mut broken = raft.observe(|_| panic!("a filter with a bug"), 1, Overflow::Drop);
     for _ in 0..5 {
         write(&raft, "x").await;
     }
-    assert_eq!([&dropping, &ending].map(|observer| (observer.observed(), observer.dropped())), [(2, 3); 2]);
+    assert_eq!(
+        [&dropping, &ending].map(|observer| (observer.observed(), observer.dropped())),
+        [(2, 3); 2]
+    );
     let sequence = |event| match event {
         Some(Event::Engine(Observation::Applied { command: Some((_, sequence)), .. })) => sequence,
         other => panic!("found {other:?}"),
     };
     assert_eq!(
-        [dropping.next().await, dropping.next().await, ending.next().await, ending.next().await].map(sequence),
+        [dropping.next().await, dropping.next().await, ending.next().await, ending.next().await]
+            .map(sequence),
         [4, 5, 1, 2]
     );
-    assert_eq!([ending.next().await, ending.next().await, broken.next().await], [Some(Event::Overflowed), None, None]);
+    assert_eq!(
+        [ending.next().await, ending.next().await, broken.next().await],
+        [Some(Event::Overflowed), None, None]
+    );
 
     let _second = b.start::<Notes>(&["a:1"]).await;
     assert!(matches!(changes.next().await, Some(Event::Members(members)) if members.len() == 2));
@@ -95,11 +112,13 @@ async fn observers_filter_and_count_and_never_hold_the_member_up() {
 #[tokio::test]
 async fn metrics_reach_a_recorder() {
     let recorder = metrics_exporter_prometheus::PrometheusBuilder::new().build_recorder();
-    let (metrics, _for_this_thread) = (recorder.handle(), metrics::set_default_local_recorder(&recorder));
+    let (metrics, _for_this_thread) =
+        (recorder.handle(), metrics::set_default_local_recorder(&recorder));
     let [host] = hosts();
     let raft = host.start::<Notes>(&[]).await;
     write(&raft, "one").await;
     let line = |name: &str| format!("{name}{{node=\"{}\"}} 1\n", raft.id());
-    until("that it shows the leader", || metrics.render().contains(&line("squall_is_leader"))).await;
+    until("that it shows the leader", || metrics.render().contains(&line("squall_is_leader")))
+        .await;
     assert_says(metrics.render(), &line("squall_apply_seconds_count"));
 }

@@ -1,4 +1,5 @@
-//! Values keep their meaning in commands, answers and snapshots, and members notice when their states differ.
+//! Values keep their meaning in commands, answers and snapshots, and members notice when their
+//! states differ.
 
 #![expect(clippy::disallowed_types, reason = "the order of a hash set must not matter")]
 
@@ -37,7 +38,8 @@ enum Value {
     Unread,
 }
 
-/// It has one piece for each value if it has the key [`IN_PIECES`]. It cannot merge [`UNMERGED`], and loses [`FORGOTTEN`].
+/// It has one piece for each value if it has the key [`IN_PIECES`]. It cannot merge [`UNMERGED`],
+/// and loses [`FORGOTTEN`].
 #[derive(Default, Serialize, Deserialize)]
 struct Values(BTreeMap<u8, Value>);
 
@@ -69,7 +71,9 @@ impl Machine for Values {
             Command::Text(key, bytes) => self.0.insert(key, Value::Text("x".repeat(bytes))),
             Command::Careless(key) => self.0.insert(key, Value::Careless { list: Vec::new() }),
             Command::Unread(key) => self.0.insert(key, Value::Unread),
-            Command::Gamble(key) => self.0.insert(key, Value::Set([GAMBLES.fetch_add(1, Ordering::Relaxed) % 3 / 2].into())),
+            Command::Gamble(key) => self
+                .0
+                .insert(key, Value::Set([GAMBLES.fetch_add(1, Ordering::Relaxed) % 3 / 2].into())),
         }
     }
 
@@ -91,7 +95,12 @@ impl Machine for Values {
 
 /// The text of a member's problem; empty if it has none of this kind.
 pub fn problem<M: Machine>(raft: &Raft<M>, kind: ProblemKind) -> String {
-    raft.status().problems.into_iter().filter(|problem| problem.kind == kind).map(|problem| problem.text).collect()
+    raft.status()
+        .problems
+        .into_iter()
+        .filter(|problem| problem.kind == kind)
+        .map(|problem| problem.text)
+        .collect()
 }
 
 #[tokio::test]
@@ -113,7 +122,10 @@ async fn ordinary_values_come_back_from_commands_answers_and_large_snapshots() {
         raft.shutdown().await.unwrap();
         let (_raft, client) = (host.start::<Values>(&[]).await, host.client().await);
         for (key, value) in (2..).zip(values.clone()) {
-            assert_eq!(client.apply::<Values>(Command::Text(key, 0)).await.unwrap().answer, Some(value));
+            assert_eq!(
+                client.apply::<Values>(Command::Text(key, 0)).await.unwrap().answer,
+                Some(value)
+            );
         }
     }
 }
@@ -126,11 +138,17 @@ async fn a_state_that_cannot_be_read_back_makes_no_snapshot_and_no_backup_until_
         let raft = builder.start().await.unwrap().within(LONG);
         raft.apply(Command::Text(first, 1_100_000)).await.unwrap();
         raft.apply(command).await.unwrap();
-        assert_eq!(raft.client().unwrap().backup().await.err(), Some(Failure::Refused(Refused::NoSnapshot)));
+        assert_eq!(
+            raft.client().unwrap().backup().await.err(),
+            Some(Failure::Refused(Refused::NoSnapshot))
+        );
         assert_says(problem(&raft, ProblemKind::Snapshot), why);
         assert_eq!(raft.status().first_index.0, 1);
         raft.apply(Command::Remove(key)).await.unwrap();
-        until("that the problem ends", || raft.status().problems.is_empty() && raft.status().first_index.0 > 1).await;
+        until("that the problem ends", || {
+            raft.status().problems.is_empty() && raft.status().first_index.0 > 1
+        })
+        .await;
     };
     tokio::join!(
         refuses(1, 2, Command::Careless(2), "missing field `list`"),
@@ -156,8 +174,12 @@ async fn a_value_that_the_pieces_lose_stays_in_the_snapshot() {
 #[tokio::test]
 async fn the_alarm_names_the_odd_member_and_ends_with_its_cause_whatever_the_order_of_sets() {
     let members = three::<Values>(&hosts::<3>()).await;
-    let all_say = |holds: &dyn Fn(String) -> bool| members.iter().all(|member| holds(problem(member, ProblemKind::Diverged)));
-    let put_set = async |key| members[0].apply(Command::Put(key, Value::Set((0..50).collect()))).await.unwrap();
+    let all_say = |holds: &dyn Fn(String) -> bool| {
+        members.iter().all(|member| holds(problem(member, ProblemKind::Diverged)))
+    };
+    let put_set = async |key| {
+        members[0].apply(Command::Put(key, Value::Set((0..50).collect()))).await.unwrap()
+    };
     put_set(1).await;
     members[0].apply(Command::Gamble(99)).await.unwrap();
     let mut odd = None;
@@ -193,8 +215,17 @@ async fn the_alarm_names_the_odd_member_and_ends_with_its_cause_whatever_the_ord
 async fn errors_name_their_causes() {
     let [host] = hosts();
     let (raft, client) = (host.start::<Values>(&[]).await, host.client().await);
-    assert_says(client.read::<Values>(Command::Remove(1)).await.unwrap_err(), "the query panicked: a bug in a query");
-    assert_says(raft.apply(Command::Put(1, Value::Careless { list: Vec::new() })).await.unwrap_err(), "missing field `list`");
+    assert_says(
+        client.read::<Values>(Command::Remove(1)).await.unwrap_err(),
+        "the query panicked: a bug in a query",
+    );
+    assert_says(
+        raft.apply(Command::Put(1, Value::Careless { list: Vec::new() })).await.unwrap_err(),
+        "missing field `list`",
+    );
     raft.apply(Command::Text(1, 17 << 20)).await.unwrap();
-    assert_says(client.apply::<Values>(Command::Text(1, 0)).await.unwrap_err(), "took effect, but its answer is too long");
+    assert_says(
+        client.apply::<Values>(Command::Text(1, 0)).await.unwrap_err(),
+        "took effect, but its answer is too long",
+    );
 }

@@ -60,7 +60,9 @@ impl<const V: u32> Machine for New<V> {
     fn apply(&mut self, command: Command, at: &Applying) -> u64 {
         match command {
             // Version 2 adds a bonus to large amounts.
-            Command::Add { amount: amount @ 100.., .. } if at.version >= 2 => self.sum += amount + 1,
+            Command::Add { amount: amount @ 100.., .. } if at.version >= 2 => {
+                self.sum += amount + 1
+            }
             Command::Add { amount, times } => self.sum += amount * times.unwrap_or(1),
             Command::Reset => (self.sum, self.resets) = (0, self.resets + 1),
             Command::Panic => panic!("a bug in the state machine"),
@@ -91,12 +93,17 @@ async fn an_upgraded_leader_halts_nobody_and_can_go_back() {
     new.apply(ADD_ONE).await.unwrap();
     assert_eq!(new.snapshot().await, Err(Failure::Refused(Refused::NoSnapshot)));
     let obstacle = format!("newer snapshots wait: node {} runs version 1", old.id());
-    until("that the status says so", || problem(&new, ProblemKind::Upgrade).contains(&obstacle)).await;
+    until("that the status says so", || problem(&new, ProblemKind::Upgrade).contains(&obstacle))
+        .await;
     assert_eq!((new.status().version, new.status().cluster_version), (Some(2), Some(1)));
     assert_eq!(old.read(|state| state.sum).await, Ok(1));
 
     old.shutdown().await.unwrap();
-    assert_eq!(new.apply(Command::Reset).await, Err(TOO_NEW), "a member that is down is not upgraded");
+    assert_eq!(
+        new.apply(Command::Reset).await,
+        Err(TOO_NEW),
+        "a member that is down is not upgraded"
+    );
     new.shutdown().await.unwrap();
     assert_eq!(hosts[0].start::<Old>(&[]).await.read(|state| state.sum).await, Ok(1));
 }
@@ -116,7 +123,10 @@ async fn an_upgrade_keeps_the_past_and_stays_finished_while_a_member_is_down() {
     }
     for member in &new {
         assert_eq!(member.read(|state| state.sum).await, Ok(300));
-        until("that it is finished", || member.status().cluster_version == Some(2) && member.status().problems.is_empty()).await;
+        until("that it is finished", || {
+            member.status().cluster_version == Some(2) && member.status().problems.is_empty()
+        })
+        .await;
     }
     tokio::time::sleep(std::time::Duration::from_millis(500)).await;
     for member in new {
@@ -130,7 +140,10 @@ async fn an_upgrade_keeps_the_past_and_stays_finished_while_a_member_is_down() {
         Ok(old) => old.ended().await.to_string(),
         Err(error) => error.to_string(),
     };
-    assert_says(halt, "found a command of version 2 of Sum, expected at most 1; upgrade this member");
+    assert_says(
+        halt,
+        "found a command of version 2 of Sum, expected at most 1; upgrade this member",
+    );
     assert_eq!(hosts[2].start::<New<2>>(&LIST).await.read(|state| state.sum).await, Ok(401));
 }
 
@@ -143,16 +156,25 @@ async fn a_snapshot_that_has_waited_is_taken_when_the_older_member_is_gone() {
     for _ in 0..100 {
         new.apply(ADD_ONE).await.unwrap();
     }
-    until("that it waits", || problem(&new, ProblemKind::Snapshot).contains("until all members are upgraded")).await;
+    until("that it waits", || {
+        problem(&new, ProblemKind::Snapshot).contains("until all members are upgraded")
+    })
+    .await;
     assert_eq!(new.status().snapshot.index.0, 0);
     new.remove(old.id()).await.unwrap();
-    until("that it is taken", || new.status().snapshot.index.0 > 100 && new.status().problems.is_empty()).await;
+    until("that it is taken", || {
+        new.status().snapshot.index.0 > 100 && new.status().problems.is_empty()
+    })
+    .await;
 }
 
 #[tokio::test]
 async fn a_cluster_without_voters_is_refused() {
     let [host] = hosts();
-    assert_says(host.builder::<Old>().voters(0).start().await.unwrap_err(), "voters: found 0, expected 1 to");
+    assert_says(
+        host.builder::<Old>().voters(0).start().await.unwrap_err(),
+        "voters: found 0, expected 1 to",
+    );
 }
 
 #[tokio::test]
@@ -180,7 +202,10 @@ async fn a_dead_old_voter_stops_no_backup_and_the_way_back_stays_open() {
         member.shutdown().await.unwrap();
     }
     let (a, b) = tokio::join!(hosts[0].start::<New<2>>(&LIST), hosts[1].start::<New<2>>(&LIST));
-    until("that the status gives the command", || problem(&a, ProblemKind::Upgrade).contains(&command)).await;
+    until("that the status gives the command", || {
+        problem(&a, ProblemKind::Upgrade).contains(&command)
+    })
+    .await;
 
     // The first backup outlasts more later ones than a member keeps.
     a.apply(ADD_ONE).await.unwrap();
@@ -197,7 +222,16 @@ async fn a_dead_old_voter_stops_no_backup_and_the_way_back_stays_open() {
     }
     let path = unused_path("exported");
     restore(&bytes[..], Folder::open(&path).unwrap()).unwrap();
-    assert_eq!(Raft::<New<2>>::builder(&path).start().await.unwrap().within(LONG).read(|state| state.sum).await, Ok(1));
+    assert_eq!(
+        Raft::<New<2>>::builder(&path)
+            .start()
+            .await
+            .unwrap()
+            .within(LONG)
+            .read(|state| state.sum)
+            .await,
+        Ok(1)
+    );
 
     assert_says(a.apply(Command::Reset).await.unwrap_err(), "`squallctl remove`");
     for member in [a, b] {
@@ -213,7 +247,14 @@ async fn a_dead_old_voter_stops_no_backup_and_the_way_back_stays_open() {
 async fn a_forwarded_command_does_not_halt_a_leader_that_cannot_read_it() {
     let [a, b] = hosts();
     let old = a.start::<Old>(&[]).await;
-    let _new = b.builder::<New<1>>().tune(|config| config.forward_proposals = true).join("a:1").learner().start().await.unwrap();
+    let _new = b
+        .builder::<New<1>>()
+        .tune(|config| config.forward_proposals = true)
+        .join("a:1")
+        .learner()
+        .start()
+        .await
+        .unwrap();
     let client = a.client().await;
     client.apply::<New<1>>(ADD_ONE).await.unwrap();
     a.network.disconnect("client:1", "a:1");
@@ -237,7 +278,10 @@ async fn a_newer_client_cannot_halt_an_older_cluster() {
     let [host] = hosts();
     let old = host.start::<Old>(&[]).await;
     let client = host.client().await;
-    assert_eq!(client.apply::<New<2>>(Command::Reset).await, Err(Failure::Refused(Refused::Unreadable)));
+    assert_eq!(
+        client.apply::<New<2>>(Command::Reset).await,
+        Err(Failure::Refused(Refused::Unreadable))
+    );
     assert_eq!(client.apply::<New<2>>(ADD_ONE).await.unwrap().answer, 1);
     assert_eq!(old.read(|state| state.sum).await, Ok(1));
 }
@@ -245,12 +289,21 @@ async fn a_newer_client_cannot_halt_an_older_cluster() {
 #[tokio::test]
 async fn a_start_refuses_a_newer_snapshot_and_keeps_it() {
     let [host] = hosts();
-    let new = host.builder::<New<2>>().tune(|config| config.snapshots.trailing_entries = 0).start().await.unwrap().within(LONG);
+    let new = host
+        .builder::<New<2>>()
+        .tune(|config| config.snapshots.trailing_entries = 0)
+        .start()
+        .await
+        .unwrap()
+        .within(LONG);
     new.apply(ADD_ONE).await.unwrap();
     new.snapshot().await.unwrap();
     new.shutdown().await.unwrap();
     let refusal = host.builder::<Old>().start().await.unwrap_err();
-    assert!(matches!(&refusal, BuildError::Halted(halted) if halted.cause() == HaltCause::Machine), "{refusal}");
+    assert!(
+        matches!(&refusal, BuildError::Halted(halted) if halted.cause() == HaltCause::Machine),
+        "{refusal}"
+    );
     assert_says(refusal, "found a snapshot of version 2 of Sum, expected at most 1");
     assert_eq!(host.start::<New<2>>(&[]).await.read(|state| state.sum).await, Ok(1));
 }
@@ -265,6 +318,8 @@ async fn a_panic_of_the_state_machine_halts_its_member_and_the_outcome_is_unknow
     let entry = before.next();
     assert_says(
         raft.ended().await,
-        &format!("a panic within the node: the command of entry {entry} panicked: a bug in the state"),
+        &format!(
+            "a panic within the node: the command of entry {entry} panicked: a bug in the state"
+        ),
     );
 }

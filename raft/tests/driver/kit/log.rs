@@ -7,7 +7,8 @@ use std::sync::Once;
 use super::until;
 
 thread_local! {
-    /// The lines of this thread. The subscriber is global, because `tracing` may ignore one that only one thread has.
+    /// The lines of this thread. The subscriber is global, because `tracing` may ignore one that
+    /// only one thread has.
     static LINES: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
 }
 
@@ -16,7 +17,9 @@ pub struct Log(());
 impl Log {
     pub fn listen() -> Self {
         static ONCE: Once = Once::new();
-        ONCE.call_once(|| tracing_subscriber::fmt().with_ansi(false).with_writer(|| Self(())).init());
+        ONCE.call_once(|| {
+            tracing_subscriber::fmt().with_ansi(false).with_writer(|| Self(())).init()
+        });
         Self(())
     }
 

@@ -1,7 +1,8 @@
 //! The parts that all tests of the driver share. [`Setup`] starts each server.
 //!
-//! Each pair of a state machine and an environment compiles the driver again. So all servers have an `AnyMachine`, and a test that
-//! must watch its connections brings a `Network` instead of an `Env`.
+//! Each pair of a state machine and an environment compiles the driver again. So all servers have
+//! an `AnyMachine`, and a test that must watch its connections brings a `Network` instead of an
+//! `Env`.
 
 mod log;
 mod places;

@@ -6,9 +6,13 @@ use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering};
 
-/// A path at which nothing is. It is below the name of the test, so two tests may choose the same `name`.
+/// A path at which nothing is. It is below the name of the test, so two tests may choose the same
+/// `name`.
 pub fn unused_path(name: &str) -> PathBuf {
-    let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join("driver").join(test_name().replace("::", "/")).join(name);
+    let path = Path::new(env!("CARGO_TARGET_TMPDIR"))
+        .join("driver")
+        .join(test_name().replace("::", "/"))
+        .join(name);
     if let Err(error) = std::fs::remove_dir_all(&path) {
         assert_eq!(error.kind(), io::ErrorKind::NotFound, "{}: {error}", path.display());
     }
@@ -16,8 +20,8 @@ pub fn unused_path(name: &str) -> PathBuf {
     path
 }
 
-/// The folders of a test, which are removed when its thread ends. Each log reserves a segment, and all of them take 13 GB.
-/// `SQUALL_KEEP=1` leaves them for a look.
+/// The folders of a test, which are removed when its thread ends. Each log reserves a segment, and
+/// all of them take 13 GB. `SQUALL_KEEP=1` leaves them for a look.
 struct Used(Vec<PathBuf>);
 
 impl Drop for Used {
@@ -47,11 +51,20 @@ pub fn test_name() -> String {
 
 /// Free addresses. Another program may take one before the test does; `Setup::start` waits for it.
 ///
-/// They are below the ports that the system gives out. Otherwise a server of the same test could get one, and keep it.
+/// They are below the ports that the system gives out. Otherwise a server of the same test could
+/// get one, and keep it.
 pub fn addresses<const N: usize>() -> [String; N] {
     static GIVEN: AtomicU32 = AtomicU32::new(0);
-    #[expect(clippy::disallowed_methods, reason = "two runs of the tests on one machine need different ports")]
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "two runs of the tests on one machine need different ports"
+    )]
     let first = 10_000 + std::process::id() % 60 * 300;
-    let mut all = std::iter::repeat_with(|| format!("127.0.0.1:{}", first + GIVEN.fetch_add(1, Ordering::Relaxed))).take(1_000);
-    std::array::from_fn(|_| all.find(|address| TcpListener::bind(address).is_ok()).expect("a free port"))
+    let mut all = std::iter::repeat_with(|| {
+        format!("127.0.0.1:{}", first + GIVEN.fetch_add(1, Ordering::Relaxed))
+    })
+    .take(1_000);
+    std::array::from_fn(|_| {
+        all.find(|address| TcpListener::bind(address).is_ok()).expect("a free port")
+    })
 }

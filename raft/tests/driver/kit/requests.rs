@@ -27,7 +27,9 @@ pub async fn ask<E: Env>(client: &Client<E>, request: &Request) -> Reply {
     in_time("an answer", async {
         loop {
             match client.call(request.clone()).await {
-                Ok(Reply::Refused(Refused::NotLeader { .. } | Refused::NotReady)) | Err(_) => tokio::time::sleep(GLANCE).await,
+                Ok(Reply::Refused(Refused::NotLeader { .. } | Refused::NotReady)) | Err(_) => {
+                    tokio::time::sleep(GLANCE).await
+                }
                 Ok(reply) => return reply,
             }
         }
@@ -43,7 +45,11 @@ pub async fn register<E: Env>(client: &Client<E>) -> SessionId {
 }
 
 pub fn put(session: SessionId, sequence: u64, key: &'static str, value: &[u8]) -> Request {
-    let command = Operation::Put { key: Bytes::from_static(key.as_bytes()), value: Bytes::copy_from_slice(value) }.encode();
+    let command = Operation::Put {
+        key: Bytes::from_static(key.as_bytes()),
+        value: Bytes::copy_from_slice(value),
+    }
+    .encode();
     Request::Command { session, sequence, first_outstanding: sequence, command }
 }
 
@@ -60,7 +66,13 @@ pub fn value(reply: &Reply) -> Option<Bytes> {
     }
 }
 
-pub async fn write<E: Env>(client: &Client<E>, session: SessionId, sequence: u64, key: &'static str, value: &[u8]) {
+pub async fn write<E: Env>(
+    client: &Client<E>,
+    session: SessionId,
+    sequence: u64,
+    key: &'static str,
+    value: &[u8],
+) {
     let reply = ask(client, &put(session, sequence, key, value)).await;
     assert!(matches!(reply, Reply::Applied { .. }), "{reply:?}");
 }

@@ -37,16 +37,24 @@ impl Setup {
     /// A member of a new cluster.
     fn new(me: u64, members: Configuration, peers: BTreeMap<NodeId, String>) -> Self {
         let mut raft = Config { initialize: true, ..Config::new(CLUSTER, NodeId(me), members) };
-        // No leader may step down just because the machine's disk is busy. The disk of an only voter is its whole quorum.
+        // No leader may step down just because the machine's disk is busy. The disk of an only
+        // voter is its whole quorum.
         raft.elections.check_quorum = raft.membership.voters().len() > 1;
         raft.timing.disk_stall_ns = HOUR;
         Self::of(raft, peers)
     }
 
-    /// A server with the limits that suit these settings. It listens at its address in `peers`, or else on any free port.
+    /// A server with the limits that suit these settings. It listens at its address in `peers`, or
+    /// else on any free port.
     pub fn of(raft: Config, peers: BTreeMap<NodeId, String>) -> Self {
         let listen = peers.get(&raft.me.node).map_or("127.0.0.1:0", String::as_str).to_owned();
-        Self { limits: Limits::for_config(&raft), raft, listen, peers, machine: AnyMachine::new(Kv::default()) }
+        Self {
+            limits: Limits::for_config(&raft),
+            raft,
+            listen,
+            peers,
+            machine: AnyMachine::new(Kv::default()),
+        }
     }
 
     /// The only member, on any free port.
@@ -55,7 +63,8 @@ impl Setup {
         Self::new(1, members, BTreeMap::new())
     }
 
-    /// The only voter, with node 2 as a learner at an address. So node 1 leads, and the test can play node 2.
+    /// The only voter, with node 2 as a learner at an address. So node 1 leads, and the test can
+    /// play node 2.
     pub fn with_learner(address: &str) -> Self {
         let members = Configuration::from_parts([NodeId(1)], [], [NodeId(2)]).expect("two members");
         Self::new(1, members, BTreeMap::from([(NodeId(2), address.to_owned())]))
@@ -65,10 +74,15 @@ impl Setup {
     pub fn learner(addresses: &[String; 2]) -> Self {
         let mut setup = Self::with_learner(&addresses[1]);
         setup.raft.me.node = NodeId(2);
-        Self { listen: addresses[1].clone(), peers: BTreeMap::from([(NodeId(1), addresses[0].clone())]), ..setup }
+        Self {
+            listen: addresses[1].clone(),
+            peers: BTreeMap::from([(NodeId(1), addresses[0].clone())]),
+            ..setup
+        }
     }
 
-    /// One of several voters, numbered from 1. Its timings prevent leader changes on a busy machine.
+    /// One of several voters, numbered from 1. Its timings prevent leader changes on a busy
+    /// machine.
     pub fn voter(me: u64, addresses: &[String]) -> Self {
         Self::timed_voter(me, addresses, 1_000 * MS)
     }
@@ -79,7 +93,8 @@ impl Setup {
     }
 
     fn timed_voter(me: u64, addresses: &[String], election_ns: u64) -> Self {
-        let peers: BTreeMap<NodeId, String> = (1..).map(NodeId).zip(addresses.iter().cloned()).collect();
+        let peers: BTreeMap<NodeId, String> =
+            (1..).map(NodeId).zip(addresses.iter().cloned()).collect();
         let members = Configuration::of_voters(peers.keys().copied()).expect("members that differ");
         let Self { mut raft, peers, .. } = Self::new(me, members, peers);
         raft.timing.election_timeout_min_ns = election_ns;
@@ -109,7 +124,9 @@ impl Setup {
             loop {
                 match Server::start(env.clone(), self.config(boot), ()).await {
                     Ok(server) => return server,
-                    Err(StartError::Listen { error, .. }) if error.kind() == io::ErrorKind::AddrInUse => {
+                    Err(StartError::Listen { error, .. })
+                        if error.kind() == io::ErrorKind::AddrInUse =>
+                    {
                         tokio::time::sleep(GLANCE).await;
                     }
                     Err(error) => panic!("{error}"),

@@ -19,10 +19,13 @@ async fn send(network: &MemNetwork, bytes: &[u8]) -> Connection {
 }
 
 async fn is_closed(mut connection: Connection) {
-    in_time("the end of the connection", connection.read_to_end(&mut Vec::new())).await.expect("no cut");
+    in_time("the end of the connection", connection.read_to_end(&mut Vec::new()))
+        .await
+        .expect("no cut");
 }
 
-/// Checks that a client gets past many more stalled handshakes than there are places, although their deadline never comes.
+/// Checks that a client gets past many more stalled handshakes than there are places, although
+/// their deadline never comes.
 pub async fn a_crowd_keeps_no_client_out(
     test: &str,
     network: &MemNetwork,
@@ -38,7 +41,10 @@ pub async fn a_crowd_keeps_no_client_out(
         stalled.push(send(network, &first[..count % (first.len() + 1)]).await);
     }
     write_and_read(&cluster.client(client), "through").await;
-    until("that no more handshakes are open than there are places", || node.stats().idle_closed >= 32).await;
+    until("that no more handshakes are open than there are places", || {
+        node.stats().idle_closed >= 32
+    })
+    .await;
     is_closed(stalled.remove(0)).await;
     assert_eq!(node.shutdown().await.tasks_left, 0);
 }
@@ -46,12 +52,20 @@ pub async fn a_crowd_keeps_no_client_out(
 #[tokio::test]
 async fn clients_that_stall_keep_nobody_out() {
     let network = MemNetwork::new();
-    a_crowd_keeps_no_client_out("crowd", &network, network.at("a"), network.at("client"), b"Sq\x01").await;
+    a_crowd_keeps_no_client_out(
+        "crowd",
+        &network,
+        network.at("a"),
+        network.at("client"),
+        b"Sq\x01",
+    )
+    .await;
 }
 
 #[tokio::test]
 async fn a_client_that_stalls_is_closed_at_the_deadline() {
-    let (log, network, mut cluster) = (Log::listen(), MemNetwork::new(), Cluster::new("deadline", &["a"]));
+    let (log, network, mut cluster) =
+        (Log::listen(), MemNetwork::new(), Cluster::new("deadline", &["a"]));
     cluster.limits = |limits| limits.handshake_ns = 20 * MS;
     let _node = cluster.start(1, network.at("a")).await;
     is_closed(send(&network, b"S").await).await;
@@ -64,7 +78,10 @@ async fn the_log_names_each_cause_once() {
     let (_cluster, _node) = Cluster::single("causes", "a", network.at("a")).await;
     let two = Config::new(CLUSTER, NodeId(2), Configuration::of_voters([NodeId(2)]).unwrap()).me;
     let mut misdirected = BytesMut::new();
-    encode_hello(&Hello { cluster: ClusterId(8), from: Some(two), to: NodeId(1), boot: BootNumber(1) }, &mut misdirected);
+    encode_hello(
+        &Hello { cluster: ClusterId(8), from: Some(two), to: NodeId(1), boot: BootNumber(1) },
+        &mut misdirected,
+    );
     drop(send(&network, b"").await);
     for (bytes, cause) in [
         (&b"GET / HTTP/1.0\r\n\r\n"[..], "frame magic"),

@@ -20,7 +20,10 @@ async fn a_cluster_goes_on_without_an_isolated_leader_which_catches_up_later() {
     let client = cluster.client(network.at("client"));
     replicates(&client, &nodes, "before").await;
 
-    let (id, old) = eventually("a leader", || (1..).map(NodeId).zip(&nodes).find(|(id, node)| leader(node) == Some(*id))).await;
+    let (id, old) = eventually("a leader", || {
+        (1..).map(NodeId).zip(&nodes).find(|(id, node)| leader(node) == Some(*id))
+    })
+    .await;
     network.isolate(&cluster.addresses[&id]);
     assert!(write_and_read(&client, "meanwhile").await > committed(old));
 
@@ -32,16 +35,22 @@ async fn a_cluster_goes_on_without_an_isolated_leader_which_catches_up_later() {
 async fn a_cut_ends_reads_and_writes_that_wait_and_spares_other_links() {
     let network = MemNetwork::new();
     let mut listener = network.at("a").listen("a").await.unwrap();
-    let (mut of_b, mut of_c) = (network.at("b").dial("a").await.unwrap(), network.at("c").dial("a").await.unwrap());
+    let (mut of_b, mut of_c) =
+        (network.at("b").dial("a").await.unwrap(), network.at("c").dial("a").await.unwrap());
     let (mut to_b, mut to_c) = (listener.accept().await.unwrap(), listener.accept().await.unwrap());
     assert_eq!(to_b.remote(), Some("b"));
 
     let (mut reading, mut writing) = tokio::io::split(&mut of_b);
     let more_than_fits = vec![0; 1 << 20];
     let cut = async { network.disconnect("b", "a") };
-    let (read, written, ()) =
-        in_time("an end", async { tokio::join!(biased; reading.read_u8(), writing.write_all(&more_than_fits), cut) }).await;
-    assert_eq!([read.unwrap_err().kind(), written.unwrap_err().kind()], [ErrorKind::ConnectionReset; 2]);
+    let (read, written, ()) = in_time("an end", async {
+        tokio::join!(biased; reading.read_u8(), writing.write_all(&more_than_fits), cut)
+    })
+    .await;
+    assert_eq!(
+        [read.unwrap_err().kind(), written.unwrap_err().kind()],
+        [ErrorKind::ConnectionReset; 2]
+    );
 
     network.connect("a", "b");
     assert!(to_b.read_u8().await.is_err(), "bytes that were on their way are lost");
@@ -52,7 +61,8 @@ async fn a_cut_ends_reads_and_writes_that_wait_and_spares_other_links() {
 #[tokio::test]
 async fn the_latest_call_decides_about_a_link() {
     let network = MemNetwork::new();
-    let _listeners = [network.at("a").listen("a").await.unwrap(), network.at("b").listen("b").await.unwrap()];
+    let _listeners =
+        [network.at("a").listen("a").await.unwrap(), network.at("b").listen("b").await.unwrap()];
     let works = async || {
         let mut works = Vec::new();
         for (from, to) in [("a", "b"), ("b", "a"), ("c", "a"), ("c", "b"), ("a", "a")] {

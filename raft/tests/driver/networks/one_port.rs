@@ -11,12 +11,19 @@ use tokio::net::{TcpListener, TcpStream};
 use crate::kit::{CLUSTER, in_time};
 use crate::networks::voters::{Cluster, replicates, write_and_read};
 
-/// Sends these bytes to a shared port, and checks that they arrive unchanged and can be answered. Returns the accepted connection.
-pub async fn reaches_the_user(network: impl Network, address: &str, others: &mut OtherProtocol, bytes: &[u8]) -> Connection {
+/// Sends these bytes to a shared port, and checks that they arrive unchanged and can be answered.
+/// Returns the accepted connection.
+pub async fn reaches_the_user(
+    network: impl Network,
+    address: &str,
+    others: &mut OtherProtocol,
+    bytes: &[u8],
+) -> Connection {
     in_time("a conversation", async {
         let mut dialled = network.dial(address).await.expect("a server");
         dialled.write_all(bytes).await.expect("a connection");
-        let (mut accepted, mut arrived) = (others.accept().await.expect("a port"), vec![0; bytes.len()]);
+        let (mut accepted, mut arrived) =
+            (others.accept().await.expect("a port"), vec![0; bytes.len()]);
         accepted.read_exact(&mut arrived).await.expect("all bytes");
         assert_eq!(arrived, bytes);
         accepted.write_u8(42).await.expect("a connection");
@@ -31,7 +38,14 @@ async fn raft_shares_its_port_with_another_protocol() {
     let (network, mut others) = SharedPort::new(Tcp::default());
     let (cluster, node) = Cluster::single("shared", "127.0.0.1:0", network).await;
     let (client, long) = (cluster.client(Tcp::default()), vec![b'x'; 5_000]);
-    for bytes in [b"GET / HTTP/1.0\r\n\r\n", &b"?"[..], b"SELECT", b"\x16\x00", b"\x16\x03\x01\x00\x02h2", &long] {
+    for bytes in [
+        b"GET / HTTP/1.0\r\n\r\n",
+        &b"?"[..],
+        b"SELECT",
+        b"\x16\x00",
+        b"\x16\x03\x01\x00\x02h2",
+        &long,
+    ] {
         reaches_the_user(Tcp::default(), node.address(), &mut others, bytes).await;
         write_and_read(&client, "shared").await;
     }

@@ -19,7 +19,9 @@ impl<N: Network> Network for Counting<N> {
         Box::pin(async move {
             let (mut dialled, open) = (self.0.dial(address).await?, Arc::downgrade(&self.1));
             let (near, mut far) = tokio::io::duplex(4_096);
-            tokio::spawn(async move { drop((tokio::io::copy_bidirectional(&mut far, &mut dialled).await, open)) });
+            tokio::spawn(async move {
+                drop((tokio::io::copy_bidirectional(&mut far, &mut dialled).await, open))
+            });
             Ok(Connection::new(near))
         })
     }
@@ -27,7 +29,8 @@ impl<N: Network> Network for Counting<N> {
 
 #[tokio::test]
 async fn each_pair_of_members_keeps_one_connection_of_a_users_network() {
-    let (network, cluster, token) = (MemNetwork::new(), Cluster::new("counted", &["a", "b", "c"]), Arc::new(()));
+    let (network, cluster, token) =
+        (MemNetwork::new(), Cluster::new("counted", &["a", "b", "c"]), Arc::new(()));
     let mut nodes = Vec::new();
     for (id, address) in &cluster.addresses {
         nodes.push(cluster.start(id.0, Counting(network.at(address), Arc::clone(&token))).await);

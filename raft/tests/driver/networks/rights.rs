@@ -6,7 +6,9 @@ use squall_raft::membership::Change;
 use squall_raft::node::request::{Refused, Reply, Request};
 use squall_raft::server::client::Client;
 use squall_raft::server::dialling::Trouble;
-use squall_raft::server::network::{Accept, Connection, Identity, MemNetwork, Network, Operation, Role, Standard};
+use squall_raft::server::network::{
+    Accept, Connection, Identity, MemNetwork, Network, Operation, Role, Standard,
+};
 use squall_raft::{ClusterClient, Native, NodeId};
 
 use crate::handle::hosts::{LONG, hosts};
@@ -18,9 +20,12 @@ struct ByAddress(Arc<dyn Network>);
 
 fn identified(connection: Connection) -> Connection {
     let name = connection.remote().expect("an address").to_owned();
-    let role = [Role::Client, Role::Operator].into_iter().find(|role| name.starts_with(&role.to_string()));
+    let role =
+        [Role::Client, Role::Operator].into_iter().find(|role| name.starts_with(&role.to_string()));
     // The identity must outlast a layer.
-    connection.with_identity(Identity::new(role.unwrap_or(Role::Member), name)).layer(tokio::io::BufReader::new)
+    connection
+        .with_identity(Identity::new(role.unwrap_or(Role::Member), name))
+        .layer(tokio::io::BufReader::new)
 }
 
 impl Network for ByAddress {
@@ -37,16 +42,28 @@ impl Network for ByAddress {
     }
 }
 
-/// Checks that the only member refuses the operators' requests of a client, and carries out those of an operator.
-pub async fn only_the_operator_operates(node: &Node, client: &Client<Standard>, operator: &Client<Standard>) {
-    let ask = async |client: &Client<Standard>, request| in_time("an answer", client.call(request)).await.expect("a connection");
+/// Checks that the only member refuses the operators' requests of a client, and carries out those
+/// of an operator.
+pub async fn only_the_operator_operates(
+    node: &Node,
+    client: &Client<Standard>,
+    operator: &Client<Standard>,
+) {
+    let ask = async |client: &Client<Standard>, request| {
+        in_time("an answer", client.call(request)).await.expect("a connection")
+    };
     let has_moved = async || match ask(client, Request::Members).await {
         Reply::Members { members, .. } => members.address(NodeId(1)) == Some("moved:1"),
         reply => panic!("found {reply:?}, expected the members"),
     };
     until("a leader that has committed an entry", || committed(node) > 0).await;
     let change = Request::Change(Change::default().at(NodeId(1), "moved:1"));
-    let requests = [Request::Campaign, Request::Snapshot, Request::HandOver { to: None, within_ns: MS }, change];
+    let requests = [
+        Request::Campaign,
+        Request::Snapshot,
+        Request::HandOver { to: None, within_ns: MS },
+        change,
+    ];
     for request in requests.clone() {
         assert_eq!(ask(client, request).await, Reply::Refused(Refused::NotAllowed));
     }
@@ -62,16 +79,29 @@ async fn a_client_reads_and_writes_and_only_an_operator_operates() {
     let network = MemNetwork::new();
     let (cluster, node) = Cluster::single("roles", "a", ByAddress(network.at("a"))).await;
     write_and_read(&cluster.client(network.at("client")), "allowed").await;
-    only_the_operator_operates(&node, &connect(network.at("client"), "a"), &connect(network.at("operator"), "a")).await;
+    only_the_operator_operates(
+        &node,
+        &connect(network.at("client"), "a"),
+        &connect(network.at("operator"), "a"),
+    )
+    .await;
 }
 
 #[tokio::test]
 async fn an_operator_is_no_peer_whichever_side_dials() {
-    let (log, network, cluster) = (Log::listen(), MemNetwork::new(), Cluster::new("no-peer", &["a", "operator"]));
+    let (log, network, cluster) =
+        (Log::listen(), MemNetwork::new(), Cluster::new("no-peer", &["a", "operator"]));
     let member = cluster.start(1, ByAddress(network.at("a"))).await;
     let _operator = cluster.start(2, network.at("operator")).await;
-    log.until(&["node 1 cannot be reached: the handshake with a failed: our certificate has the wrong role"]).await;
-    log.until(&["node 2 cannot be reached: the handshake with operator failed: its certificate has the wrong role"]).await;
+    log.until(&[
+        "node 1 cannot be reached: the handshake with a failed: our certificate has the wrong role",
+    ])
+    .await;
+    log.until(&[
+        "node 2 cannot be reached: the handshake with operator failed: its certificate has the \
+         wrong role",
+    ])
+    .await;
     log.until(&["the handshake of operator failed: its certificate has the wrong role"]).await;
     assert_eq!(member.stats().connections, 0);
 }
@@ -88,6 +118,9 @@ async fn a_client_cannot_claim_a_reserved_connection() {
     let first = claim("client:1").await;
     first.barrier().await.unwrap();
     let second = claim("client:2").await;
-    until("a refusal", || second.troubles().values().any(|trouble| matches!(trouble, Trouble::Full { .. }))).await;
+    until("a refusal", || {
+        second.troubles().values().any(|trouble| matches!(trouble, Trouble::Full { .. }))
+    })
+    .await;
     claim("operator:1").await.barrier().await.unwrap();
 }

@@ -36,7 +36,12 @@ impl Cluster {
         let mut setup = Setup::quick_voter(id, &Vec::from_iter(self.addresses.values().cloned()));
         setup.raft.initialize = !path.exists();
         setup.listen = self.listen.map_or(setup.listen, str::to_owned);
-        setup.limits = Limits { handshake_ns: 10_000 * MS, redial_max_ns: 50 * MS, drain_ns: 30_000 * MS, ..setup.limits };
+        setup.limits = Limits {
+            handshake_ns: 10_000 * MS,
+            redial_max_ns: 50 * MS,
+            drain_ns: 30_000 * MS,
+            ..setup.limits
+        };
         (self.limits)(&mut setup.limits);
         let Folder { boot, files } = Folder::open(&path).expect("a folder that nobody uses");
         Server::start(Standard::new(Native::new(files), network), setup.config(boot), ()).await
@@ -65,14 +70,22 @@ pub fn env(network: impl Network) -> Standard {
 
 /// A client of member 1 that never gives up on a busy machine.
 pub fn connect(network: impl Network, address: &str) -> Client<Standard> {
-    Client::new(env(network), Options { patience_ns: HOUR, silence_ns: HOUR, ..Options::new(CLUSTER, NodeId(1), address) })
+    Client::new(
+        env(network),
+        Options {
+            patience_ns: HOUR,
+            silence_ns: HOUR,
+            ..Options::new(CLUSTER, NodeId(1), address)
+        },
+    )
 }
 
 /// Writes a value, and checks that a query finds it. Returns the index of its entry.
 pub async fn write_and_read(client: &ClusterClient<Standard>, value: &str) -> u64 {
     let put = Operation::Put { key: "key".into(), value: value.to_owned().into() };
     let (index, _) = client.command_at(put.encode()).await.expect("a leader");
-    let answer = client.query(Operation::Get { key: "key".into() }.encode()).await.expect("a leader");
+    let answer =
+        client.query(Operation::Get { key: "key".into() }.encode()).await.expect("a leader");
     assert_eq!(Answer::decode(&answer), Some(Answer::Value(Some(value.to_owned().into()))));
     index.0
 }
@@ -80,5 +93,6 @@ pub async fn write_and_read(client: &ClusterClient<Standard>, value: &str) -> u6
 /// Writes a value, and waits until every one of these members has it.
 pub async fn replicates(client: &ClusterClient<Standard>, nodes: &[Node], value: &str) {
     let index = write_and_read(client, value).await;
-    until("that all members have the entry", || nodes.iter().all(|node| committed(node) >= index)).await;
+    until("that all members have the entry", || nodes.iter().all(|node| committed(node) >= index))
+        .await;
 }

@@ -3,7 +3,8 @@
 use std::sync::atomic::Ordering;
 
 use crate::kit::{
-    Setup, client_env, committed, connect, folder, get, in_time, leads, no_task_is_left, register, until, value, write,
+    Setup, client_env, committed, connect, folder, get, in_time, leads, no_task_is_left, register,
+    until, value, write,
 };
 use crate::server::piped;
 

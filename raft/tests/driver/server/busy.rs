@@ -15,7 +15,8 @@ use crate::server::raw::{Raw, hello, hello_bytes};
 /// Smaller than any message, so that a writer blocks on its first message until the test reads.
 const PIPE_BYTES: usize = 16;
 
-/// The listener, the disk, the alarm, the task that keeps the connection to node 2, and the task that reads from it.
+/// The listener, the disk, the alarm, the task that keeps the connection to node 2, and the task
+/// that reads from it.
 const TASKS: usize = 6;
 
 /// No timeout fires.
@@ -34,7 +35,8 @@ async fn start(setup: &Setup, test: &str) -> (Server<AnyMachine, Piped>, Outside
     (server, outside)
 }
 
-/// Connects as node 2 and reads only the handshake. On return, the server is writing another message.
+/// Connects as node 2 and reads only the handshake. On return, the server is writing another
+/// message.
 async fn stuck(server: &Server<AnyMachine, Piped>, outside: &Outside) -> Raw<DuplexStream> {
     let before = server.stats().frames_sent;
     let mut raw = Raw::on(outside.dial());
@@ -44,7 +46,8 @@ async fn stuck(server: &Server<AnyMachine, Piped>, outside: &Outside) -> Raw<Dup
     raw
 }
 
-/// A writer whose queue never empties must still notice that its peer is silent. It used to notice only when a write failed.
+/// A writer whose queue never empties must still notice that its peer is silent. It used to notice
+/// only when a write failed.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_writer_that_never_rests_sees_that_nobody_answers() {
     let mut setup = patient();
@@ -54,16 +57,27 @@ async fn a_writer_that_never_rests_sees_that_nobody_answers() {
     setup.limits.idle_ns = 200 * MS;
     let (server, outside) = start(&setup, "never-rests").await;
     let mut raw = stuck(&server, &outside).await;
-    // The test reads less than one heartbeat per heartbeat sent, so another one always waits when a write ends.
+    // The test reads less than one heartbeat per heartbeat sent, so another one always waits when a
+    // write ends.
     let first = outside.heartbeats.load(Ordering::SeqCst);
     let mut taken = 0;
-    while in_time("bytes or the end", raw.stream.read(&mut [0; PIPE_BYTES])).await.expect("a pipe") > 0 {
+    while in_time("bytes or the end", raw.stream.read(&mut [0; PIPE_BYTES])).await.expect("a pipe")
+        > 0
+    {
         taken += 1;
-        until("another heartbeat", || outside.heartbeats.load(Ordering::SeqCst) > first + taken).await;
-        assert!(taken < 1_000, "the connection has been deaf for {taken} heartbeats, expected its end after 40 and a write");
+        until("another heartbeat", || outside.heartbeats.load(Ordering::SeqCst) > first + taken)
+            .await;
+        assert!(
+            taken < 1_000,
+            "the connection has been deaf for {taken} heartbeats, expected its end after 40 and a \
+             write"
+        );
     }
     assert_eq!((server.stats().idle_closed, server.stats().write_timeouts), (1, 0));
-    assert_eq!(in_time("a shutdown", server.shutdown()).await, Shutdown { drained: true, tasks_left: 0 });
+    assert_eq!(
+        in_time("a shutdown", server.shutdown()).await,
+        Shutdown { drained: true, tasks_left: 0 }
+    );
     no_task_is_left().await;
 }
 
@@ -82,7 +96,10 @@ async fn a_stuck_write_gives_way_to_a_new_connection() {
         until("that the old reader is gone", || server.live_tasks() == TASKS).await;
         old = new;
     }
-    assert_eq!(in_time("a shutdown", server.shutdown()).await, Shutdown { drained: true, tasks_left: 0 });
+    assert_eq!(
+        in_time("a shutdown", server.shutdown()).await,
+        Shutdown { drained: true, tasks_left: 0 }
+    );
     no_task_is_left().await;
 }
 
@@ -90,7 +107,10 @@ async fn a_stuck_write_gives_way_to_a_new_connection() {
 async fn a_stuck_write_delays_no_shutdown() {
     let (server, outside) = start(&patient(), "stuck-shutdown").await;
     let mut raw = stuck(&server, &outside).await;
-    assert_eq!(in_time("a shutdown", server.shutdown()).await, Shutdown { drained: true, tasks_left: 0 });
+    assert_eq!(
+        in_time("a shutdown", server.shutdown()).await,
+        Shutdown { drained: true, tasks_left: 0 }
+    );
     in_time("the end", raw.stream.read_to_end(&mut Vec::new())).await.expect("a pipe");
     no_task_is_left().await;
 }
@@ -102,6 +122,9 @@ async fn a_stuck_write_ends_with_its_peer() {
     until("that its reader is gone", || server.live_tasks() == TASKS - 1).await;
     // The old connection does not block a new one.
     drop(stuck(&server, &outside).await);
-    assert_eq!(in_time("a shutdown", server.shutdown()).await, Shutdown { drained: true, tasks_left: 0 });
+    assert_eq!(
+        in_time("a shutdown", server.shutdown()).await,
+        Shutdown { drained: true, tasks_left: 0 }
+    );
     no_task_is_left().await;
 }

@@ -38,7 +38,11 @@ impl Pretender {
     }
 
     pub fn options(&self) -> Options {
-        Options::new(CLUSTER, NodeId(1), self.listener.local_addr().expect("an address").to_string())
+        Options::new(
+            CLUSTER,
+            NodeId(1),
+            self.listener.local_addr().expect("an address").to_string(),
+        )
     }
 
     fn client(&self) -> Client<Native> {
@@ -55,8 +59,13 @@ impl Pretender {
     pub async fn accept(&self) -> Raw {
         let (stream, _) = in_time("a dial", self.listener.accept()).await.expect("a connection");
         let mut raw = Raw::on(stream);
-        let Some(Incoming::Hello(hello)) = raw.hear().await else { panic!("found no greeting, expected one") };
-        assert_eq!(hello, Hello { cluster: CLUSTER, from: None, to: NodeId(1), boot: BootNumber(0) });
+        let Some(Incoming::Hello(hello)) = raw.hear().await else {
+            panic!("found no greeting, expected one")
+        };
+        assert_eq!(
+            hello,
+            Hello { cluster: CLUSTER, from: None, to: NodeId(1), boot: BootNumber(0) }
+        );
         raw
     }
 
@@ -166,7 +175,9 @@ async fn garbage_from_a_server_is_the_end_of_its_connection() {
 async fn what_no_server_would_take_is_refused_before_it_is_sent() {
     let pretender = Pretender::begin().await;
     let client = Arc::new(pretender.client());
-    let large = Request::Query { query: Bytes::from(vec![0; Limits::default().message_bytes_max as usize]) };
+    let large = Request::Query {
+        query: Bytes::from(vec![0; Limits::default().message_bytes_max as usize]),
+    };
     let refused = tokio::spawn({
         let client = Arc::clone(&client);
         async move { client.call(large).await }
@@ -181,7 +192,8 @@ async fn what_no_server_would_take_is_refused_before_it_is_sent() {
     no_task_is_left().await;
 }
 
-/// The server never answers. Callers wait, or give up and make room for others. Requests do not pile up.
+/// The server never answers. Callers wait, or give up and make room for others. Requests do not
+/// pile up.
 #[tokio::test]
 async fn no_more_requests_wait_than_may() {
     let pretender = Pretender::begin().await;
@@ -221,7 +233,8 @@ async fn no_more_requests_wait_than_may() {
 #[tokio::test]
 async fn a_dropped_client_leaves_no_task_whatever_it_was_doing() {
     let pretender = Pretender::begin().await;
-    // The states covered: never polled, connecting, in the handshake, serving, and between two connection attempts.
+    // The states covered: never polled, connecting, in the handshake, serving, and between two
+    // connection attempts.
     drop(pretender.client());
     no_task_is_left().await;
     let client = pretender.client();
@@ -245,11 +258,16 @@ async fn a_dropped_client_leaves_no_task_whatever_it_was_doing() {
     no_task_is_left().await;
 }
 
-/// The server reads no request. The test controls the clock, and a write has a millisecond more for each KiB.
+/// The server reads no request. The test controls the clock, and a write has a millisecond more for
+/// each KiB.
 #[tokio::test(flavor = "current_thread")]
 async fn a_write_that_takes_too_long_ends_the_connection() {
     let (env, mut dialled, clock) = piped::for_a_client(1 << 10);
-    let options = Options { keepalive_ns: HOUR, silence_ns: HOUR, ..Options::new(CLUSTER, NodeId(1), "node 1") };
+    let options = Options {
+        keepalive_ns: HOUR,
+        silence_ns: HOUR,
+        ..Options::new(CLUSTER, NodeId(1), "node 1")
+    };
     let client = Arc::new(Client::new(env, options.clone()));
     for kib in [2_u16, 50] {
         let mut raw = Raw::on(in_time("a dial", dialled.recv()).await.expect("a pipe"));

@@ -15,7 +15,10 @@ use squall_raft::server::env::Env as _;
 use squall_raft::server::files::Folder;
 use squall_raft::server::native::Native;
 
-use crate::kit::{HOUR, Log, Setup, addresses, client_env, connect, folder, in_time, leads, register, test_name, until, write};
+use crate::kit::{
+    HOUR, Log, Setup, addresses, client_env, connect, folder, in_time, leads, register, test_name,
+    until, write,
+};
 use crate::server::raw::{Raw, hello, hello_bytes};
 
 /// Set in the child process.
@@ -25,16 +28,27 @@ const OPEN_MAX: usize = 160;
 
 fn with_few_files(story: impl Future<Output = ()>) {
     if std::env::var_os(CHILD).is_some() {
-        setrlimit(Resource::Nofile, Rlimit { current: Some(OPEN_MAX as u64), ..getrlimit(Resource::Nofile) })
-            .expect("a lower limit");
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
+        setrlimit(
+            Resource::Nofile,
+            Rlimit { current: Some(OPEN_MAX as u64), ..getrlimit(Resource::Nofile) },
+        )
+        .expect("a lower limit");
+        let runtime =
+            tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
         return runtime.block_on(story);
     }
     let program = std::env::current_exe().expect("this program");
-    let output =
-        Command::new(program).args(["--exact", &test_name(), "--nocapture"]).env(CHILD, "1").output().expect("a second process");
+    let output = Command::new(program)
+        .args(["--exact", &test_name(), "--nocapture"])
+        .env(CHILD, "1")
+        .output()
+        .expect("a second process");
     let said = String::from_utf8_lossy(&output.stdout);
-    assert!(output.status.success() && said.contains("1 passed"), "{said}\n{}", String::from_utf8_lossy(&output.stderr));
+    assert!(
+        output.status.success() && said.contains("1 passed"),
+        "{said}\n{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
 }
 
 /// Opens files until the limit is reached.
@@ -79,7 +93,10 @@ fn clients_are_refused_where_the_rest_is_kept_for_files_and_peers() {
         for client in 1.. {
             let raw = Raw::greet(server.address(), None).await;
             let refused = || server.stats().strangers_refused;
-            until("that it has a place or is refused", || server.stats().sessions + refused() == client).await;
+            until("that it has a place or is refused", || {
+                server.stats().sessions + refused() == client
+            })
+            .await;
             if refused() > 0 {
                 break;
             }
@@ -116,14 +133,18 @@ fn a_log_goes_on_while_the_program_around_it_has_all_files() {
 fn a_boot_waits_until_it_can_open_a_file() {
     with_few_files(async {
         let folder = folder("few-boot");
-        let Folder { boot, files } = Folder::open(&folder.join("node")).expect("a folder that nobody uses");
-        let server = Server::start(Native::new(files), Setup::single().config(boot), ()).await.expect("a start");
+        let Folder { boot, files } =
+            Folder::open(&folder.join("node")).expect("a folder that nobody uses");
+        let server = Server::start(Native::new(files), Setup::single().config(boot), ())
+            .await
+            .expect("a start");
         let used_up = use_up();
         for _ in 0..20 {
             tokio::time::sleep(std::time::Duration::from_millis(5)).await;
             assert_eq!((server.halted(), crate::kit::leader(&server)), (None, None));
         }
-        let refused = Folder::open(&folder.join("other")).expect_err("no file can be opened").to_string();
+        let refused =
+            Folder::open(&folder.join("other")).expect_err("no file can be opened").to_string();
         assert!(refused.contains("Too many open files"), "{refused}");
         drop(used_up);
         leads(&server, 1).await;

@@ -13,14 +13,21 @@ use squall_raft::server::env::Env as _;
 use squall_raft::server::files::Folder;
 use squall_raft::server::native::Native;
 
-use crate::kit::{Setup, addresses, client_env, connect, folder, in_time, leads, no_task_is_left, read, register, until, write};
+use crate::kit::{
+    Setup, addresses, client_env, connect, folder, in_time, leads, no_task_is_left, read, register,
+    until, write,
+};
 
 async fn start(setup: &Setup, folder: &Path) -> Server<AnyMachine, Native> {
-    let Folder { boot, files } = Folder::open(folder).expect("the folder of a server that was dropped");
-    Server::start(Native::new(files), setup.config(boot), ()).await.expect("the address of a server that was dropped")
+    let Folder { boot, files } =
+        Folder::open(folder).expect("the folder of a server that was dropped");
+    Server::start(Native::new(files), setup.config(boot), ())
+        .await
+        .expect("the address of a server that was dropped")
 }
 
-/// Drops a server during its boot, during writes, and at rest. The client's environment outlives each server.
+/// Drops a server during its boot, during writes, and at rest. The client's environment outlives
+/// each server.
 async fn a_start_right_behind_a_drop_works(test: &str) {
     let folder = folder(test);
     let node = folder.join("node");
@@ -67,7 +74,8 @@ async fn a_start_right_behind_a_drop_works_on_one_thread() {
 async fn the_folder_is_free_when_the_operation_under_way_has_ended() {
     let path = folder("released").join("node");
     for _ in 0..5 {
-        let env = Native::new(Folder::open(&path).expect("a folder that is about to be free").files);
+        let env =
+            Native::new(Folder::open(&path).expect("a folder that is about to be free").files);
         let file = || "large".into();
         if env.disk(DiskOp::Create { file: file() }).await.is_ok() {
             assert_eq!(env.disk(DiskOp::SyncDir).await, Ok(DiskReply::Done));
@@ -84,10 +92,15 @@ async fn the_folder_is_free_when_the_operation_under_way_has_ended() {
     }
 }
 
-/// The runtime's blocking threads serve name lookups and the embedding program. Here there is only one, and it is busy.
+/// The runtime's blocking threads serve name lookups and the embedding program. Here there is only
+/// one, and it is busy.
 #[test]
 fn the_disk_waits_for_nothing_but_itself() {
-    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).max_blocking_threads(1).enable_all().build();
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .worker_threads(2)
+        .max_blocking_threads(1)
+        .enable_all()
+        .build();
     let runtime = runtime.expect("a runtime");
     let (end, ended) = mpsc::channel::<()>();
     let lookup = runtime.spawn_blocking(move || ended.recv());

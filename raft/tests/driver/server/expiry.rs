@@ -47,7 +47,9 @@ async fn sessions_expire_only_after_every_member_was_met_in_a_release_that_knows
     setup.raft.initialize = false;
     let leader = setup.start(&folder.join("1")).await;
     leads(&leader, 1).await;
-    let Reply::Registered { .. } = leader.call(Request::Register).await else { panic!("found no session") };
+    let Reply::Registered { .. } = leader.call(Request::Register).await else {
+        panic!("found no session")
+    };
     let log_time_ns = || leader.inspect(|node| node.applier().map_or(0, Applier::log_time_ns));
     let before_ns = log_time_ns();
     in_time("that time goes on", async {

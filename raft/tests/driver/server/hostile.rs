@@ -1,4 +1,5 @@
-//! Bad input costs at most the connection that it came over. A client on another connection is served throughout.
+//! Bad input costs at most the connection that it came over. A client on another connection is
+//! served throughout.
 //!
 //! Not here: the same bytes without sockets (`tests/engine/wire`).
 
@@ -18,7 +19,8 @@ use squall_raft::server::{Server, Shutdown};
 use squall_raft::types::{BootNumber, ClusterId, LogIndex, NodeId, SessionId, Term};
 
 use crate::kit::{
-    CLUSTER, HOUR, Setup, addresses, client_env, connect, folder, get, in_time, no_task_is_left, put, read, register, until,
+    CLUSTER, HOUR, Setup, addresses, client_env, connect, folder, get, in_time, no_task_is_left,
+    put, read, register, until,
 };
 use crate::server::raw::{Raw, hello, hello_bytes, member, request_bytes};
 
@@ -56,7 +58,9 @@ impl Siege {
     async fn is_served(&mut self) {
         self.writes += 1;
         let value = self.writes.to_le_bytes();
-        let reply = in_time("an answer", self.client.call(put(self.session, self.writes, "key", &value))).await;
+        let reply =
+            in_time("an answer", self.client.call(put(self.session, self.writes, "key", &value)))
+                .await;
         assert!(matches!(reply, Ok(Reply::Applied { .. })), "{reply:?}");
         assert_eq!(read(&self.client, "key").await, Some(Bytes::copy_from_slice(&value)));
     }
@@ -70,7 +74,13 @@ impl Siege {
     }
 
     /// Sends the bytes and expects that the server closes the connection and counts the reason.
-    async fn is_hung_up_on(&mut self, what: &str, as_whom: As, bytes: &[u8], count: fn(&Stats) -> u64) {
+    async fn is_hung_up_on(
+        &mut self,
+        what: &str,
+        as_whom: As,
+        bytes: &[u8],
+        count: fn(&Stats) -> u64,
+    ) {
         let mut raw = self.connect(as_whom).await;
         self.is_served().await;
         let before = count(&self.server.stats());
@@ -80,7 +90,8 @@ impl Siege {
         self.is_served().await;
     }
 
-    /// Sends the bytes and ends the stream. The server must close the connection and count a cut-off frame.
+    /// Sends the bytes and ends the stream. The server must close the connection and count a
+    /// cut-off frame.
     async fn is_cut_off(&mut self, what: &str, as_whom: As, bytes: &[u8]) {
         let before = self.server.stats().cut_off;
         let mut raw = self.connect(as_whom).await;
@@ -92,7 +103,10 @@ impl Siege {
 
     async fn end(self) {
         drop(self.client);
-        assert_eq!(in_time("a shutdown", self.server.shutdown()).await, Shutdown { drained: true, tasks_left: 0 });
+        assert_eq!(
+            in_time("a shutdown", self.server.shutdown()).await,
+            Shutdown { drained: true, tasks_left: 0 }
+        );
     }
 }
 
@@ -111,10 +125,18 @@ fn spoilt(at: usize, byte: u8) -> Vec<u8> {
 
 fn message(from: u64, to: u64) -> Vec<u8> {
     let (from, to) = (member(from), member(to));
-    let envelope = Envelope { cluster: CLUSTER, from, to, term: Term(1), boot: BootNumber(1), ..Envelope::default() };
+    let envelope = Envelope {
+        cluster: CLUSTER,
+        from,
+        to,
+        term: Term(1),
+        boot: BootNumber(1),
+        ..Envelope::default()
+    };
     let message = Message { envelope, body: Body::Heartbeat { commit: LogIndex(0) } };
     let mut bytes = BytesMut::new();
-    codec::encode_message(&message, &codec::Limits::default(), &mut bytes).expect("a short message");
+    codec::encode_message(&message, &codec::Limits::default(), &mut bytes)
+        .expect("a short message");
     bytes.to_vec()
 }
 
@@ -195,9 +217,24 @@ async fn what_may_not_follow_a_greeting_ends_the_connection() {
         ("a member's second greeting", As::Member, second(Some(2)), MALFORMED),
         ("a client's second greeting", As::Client, second(None), MALFORMED),
         ("a client that greets as a member later", As::Client, second(Some(2)), MALFORMED),
-        ("an intact frame of garbage of a member", As::Member, framed(Kind::Message, &[0xff; 40]), MALFORMED),
-        ("an intact frame of garbage of a client", As::Client, framed(Kind::Request, &[0xff; 40]), MALFORMED),
-        ("a part that is the second one", As::Client, framed(Kind::Part, &[1, 0, 0, 0, Kind::Request as u8, 1]), MALFORMED),
+        (
+            "an intact frame of garbage of a member",
+            As::Member,
+            framed(Kind::Message, &[0xff; 40]),
+            MALFORMED,
+        ),
+        (
+            "an intact frame of garbage of a client",
+            As::Client,
+            framed(Kind::Request, &[0xff; 40]),
+            MALFORMED,
+        ),
+        (
+            "a part that is the second one",
+            As::Client,
+            framed(Kind::Part, &[1, 0, 0, 0, Kind::Request as u8, 1]),
+            MALFORMED,
+        ),
         ("a member's reply", As::Member, reply(), MALFORMED),
         ("a client's reply", As::Client, reply(), MALFORMED),
     ] {
@@ -216,11 +253,13 @@ async fn what_may_not_follow_a_greeting_ends_the_connection() {
 
 fn reply() -> Vec<u8> {
     let mut bytes = BytesMut::new();
-    codec::encode_reply(1, &Reply::Unknown, &codec::Limits::default(), &mut bytes).expect("a short reply");
+    codec::encode_reply(1, &Reply::Unknown, &codec::Limits::default(), &mut bytes)
+        .expect("a short reply");
     bytes.to_vec()
 }
 
-/// The node ignores a message for another receiver. The connection stays, because a peer may know an earlier boot of this node.
+/// The node ignores a message for another receiver. The connection stays, because a peer may know
+/// an earlier boot of this node.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_message_for_another_is_not_answered_and_the_connection_stays() {
     let mut siege = Siege::begin("another-receiver").await;
@@ -243,7 +282,13 @@ async fn what_is_cut_off_is_counted_and_forgotten() {
     for from in [None, Some(2)] {
         let whole = hello_bytes(&hello(from));
         for len in 1..whole.len() {
-            siege.is_cut_off(&format!("that {len} bytes are no greeting"), As::Stranger, &whole[..len]).await;
+            siege
+                .is_cut_off(
+                    &format!("that {len} bytes are no greeting"),
+                    As::Stranger,
+                    &whole[..len],
+                )
+                .await;
         }
     }
     siege.is_served().await;
@@ -277,28 +322,34 @@ async fn what_is_cut_off_is_counted_and_forgotten() {
 /// Random bytes in random pieces, from unauthenticated connections, members and clients.
 #[test]
 fn arbitrary_bytes_cost_one_connection_at_most() {
-    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
+    let runtime =
+        tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
     let siege = std::cell::RefCell::new(runtime.block_on(Siege::begin("arbitrary")));
     let whom = prop_oneof![Just(As::Stranger), Just(As::Member), Just(As::Client)];
     let piece = prop_oneof![
         3 => prop::collection::vec(any::<u8>(), 0..200),
         1 => (0..9_u8, prop::collection::vec(any::<u8>(), 0..60))
-            .prop_map(|(kind, payload)| framed(Kind::of_number(kind).unwrap_or(Kind::Ping), &payload)),
+            .prop_map(
+                |(kind, payload)| framed(Kind::of_number(kind).unwrap_or(Kind::Ping), &payload)
+            ),
     ];
     let config = Config { failure_persistence: None, ..squall_effort::cases(48) };
-    let result = TestRunner::new(config).run(&(whom, prop::collection::vec(piece, 0..6)), |(as_whom, pieces)| {
-        let siege = &mut *siege.borrow_mut();
-        runtime.block_on(async {
-            let mut raw = siege.connect(as_whom).await;
-            for piece in pieces {
-                raw.say(&piece).await;
-                siege.is_served().await;
-            }
-            raw.finish().await;
-            raw.hear_the_end().await;
-        });
-        Ok(())
-    });
+    let result = TestRunner::new(config).run(
+        &(whom, prop::collection::vec(piece, 0..6)),
+        |(as_whom, pieces)| {
+            let siege = &mut *siege.borrow_mut();
+            runtime.block_on(async {
+                let mut raw = siege.connect(as_whom).await;
+                for piece in pieces {
+                    raw.say(&piece).await;
+                    siege.is_served().await;
+                }
+                raw.finish().await;
+                raw.hear_the_end().await;
+            });
+            Ok(())
+        },
+    );
     assert!(result.is_ok(), "{}", result.unwrap_err());
     runtime.block_on(async {
         let siege = siege.into_inner();

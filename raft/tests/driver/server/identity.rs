@@ -32,7 +32,12 @@ async fn a_server_with_an_emptied_folder_halts_and_names_the_remedy() {
     let second = start(2, &addresses, &root).await;
     in_time("a halt", second.until_halted()).await;
     let why = second.why_halted().expect("it has halted").to_string();
-    assert!(why.contains("another folder") && why.contains("Change::renewed") && !why.contains("initialize"), "{why}");
+    assert!(
+        why.contains("another folder")
+            && why.contains("Change::renewed")
+            && !why.contains("initialize"),
+        "{why}"
+    );
     assert!(first.why_halted().is_none());
 }
 

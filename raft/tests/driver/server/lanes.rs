@@ -1,4 +1,5 @@
-//! Heartbeats are not stuck behind a megabyte of entries. They wait only for bytes that the stream has already taken.
+//! Heartbeats are not stuck behind a megabyte of entries. They wait only for bytes that the stream
+//! has already taken.
 
 use std::sync::atomic::Ordering;
 
@@ -31,14 +32,21 @@ impl Follower {
         let (frames, messages) = (Decoder::new(limits.frame_bytes_max), Receiver::new(limits));
         let mut follower = Self { stream, frames, messages, matched: LogIndex(0) };
         let (frame, said) = follower.next().await;
-        assert!(frame.kind == Kind::Hello && matches!(said, Some(Incoming::Hello(Hello { to: NodeId(2), .. }))), "{said:?}");
-        let answer = Hello { cluster: CLUSTER, from: Some(member(2)), to: NodeId(1), boot: BootNumber(1) };
+        assert!(
+            frame.kind == Kind::Hello
+                && matches!(said, Some(Incoming::Hello(Hello { to: NodeId(2), .. }))),
+            "{said:?}"
+        );
+        let answer =
+            Hello { cluster: CLUSTER, from: Some(member(2)), to: NodeId(1), boot: BootNumber(1) };
         follower.say(&hello_bytes(&answer)).await;
         follower
     }
 
     async fn say(&mut self, bytes: &[u8]) {
-        in_time("that bytes are taken", self.stream.write_all(bytes)).await.expect("a leader that listens");
+        in_time("that bytes are taken", self.stream.write_all(bytes))
+            .await
+            .expect("a leader that listens");
     }
 
     /// The next frame, and the message that it completes. Reads no more than needed.
@@ -50,7 +58,8 @@ impl Follower {
                 });
                 return (frame, self.messages.next().expect("messages of ours"));
             }
-            let read = in_time("bytes", self.stream.read_buf(self.frames.buffer())).await.expect("a pipe");
+            let read =
+                in_time("bytes", self.stream.read_buf(self.frames.buffer())).await.expect("a pipe");
             assert!(read > 0, "the leader hung up");
         }
     }
@@ -69,12 +78,16 @@ impl Follower {
                 self.matched = self.matched.max(LogIndex(prev.index.0 + entries.len() as u64));
                 Body::Appended { matched: self.matched }
             }
-            Body::Heartbeat { .. } => Body::HeartbeatAck { tail: self.matched, matched: self.matched },
+            Body::Heartbeat { .. } => {
+                Body::HeartbeatAck { tail: self.matched, matched: self.matched }
+            }
             _ => return,
         };
-        let envelope = Envelope { from: member(2), to: envelope.from, boot: BootNumber(1), ..envelope };
+        let envelope =
+            Envelope { from: member(2), to: envelope.from, boot: BootNumber(1), ..envelope };
         let mut bytes = bytes::BytesMut::new();
-        codec::encode_message(&Message { envelope, body }, &Limits::default(), &mut bytes).expect("a short message");
+        codec::encode_message(&Message { envelope, body }, &Limits::default(), &mut bytes)
+            .expect("a short message");
         self.say(&bytes).await;
     }
 }
@@ -90,7 +103,8 @@ async fn heartbeats_pass_a_large_append() {
     let mut follower = Follower::greet(pipe).await;
     leads(&server, 1).await;
 
-    let Reply::Registered { session } = in_time("a session", server.call(Request::Register)).await else {
+    let Reply::Registered { session } = in_time("a session", server.call(Request::Register)).await
+    else {
         panic!("found another answer to a registration")
     };
     follower.follow_to(LogIndex(2)).await;
@@ -105,7 +119,8 @@ async fn heartbeats_pass_a_large_append() {
     }
 
     // A part is started while the batch has room, so a batch may exceed its size by up to one part.
-    let handed_over = setup.limits.write_bytes + setup.limits.codec.part_bytes as usize + HEADER_LEN + PIPE_BYTES;
+    let handed_over =
+        setup.limits.write_bytes + setup.limits.codec.part_bytes as usize + HEADER_LEN + PIPE_BYTES;
     let (mut rounds, mut whole) = (0, false);
     while !whole {
         // Of two heartbeats, the first one is certainly in its lane.
@@ -120,9 +135,15 @@ async fn heartbeats_pass_a_large_append() {
             if heard && (is_part || whole) {
                 break;
             }
-            heard |= matches!(said, Some(Incoming::Message(Message { body: Body::Heartbeat { .. }, .. })));
+            heard |= matches!(
+                said,
+                Some(Incoming::Message(Message { body: Body::Heartbeat { .. }, .. }))
+            );
             waited += HEADER_LEN + frame.payload.len();
-            assert!(heard || waited <= handed_over, "found {waited} bytes before a heartbeat, expected at most {handed_over}");
+            assert!(
+                heard || waited <= handed_over,
+                "found {waited} bytes before a heartbeat, expected at most {handed_over}"
+            );
         }
         rounds += 1;
     }
@@ -138,9 +159,11 @@ async fn appends_that_heartbeats_pass_are_sent_once() {
     let mut setup = Setup::with_learner("node 2");
     (setup.limits.write_ns, setup.limits.idle_ns) = (HOUR, HOUR);
     let (server, mut outside) = piped::start(&setup, &folder("lanes-once"), PIPE_BYTES).await;
-    let mut follower = Follower::greet(in_time("a dial", outside.dialled.recv()).await.expect("a pipe")).await;
+    let mut follower =
+        Follower::greet(in_time("a dial", outside.dialled.recv()).await.expect("a pipe")).await;
     leads(&server, 1).await;
-    let Reply::Registered { session } = in_time("a session", server.call(Request::Register)).await else {
+    let Reply::Registered { session } = in_time("a session", server.call(Request::Register)).await
+    else {
         panic!("found another answer to a registration")
     };
     follower.follow_to(LogIndex(2)).await;
@@ -165,7 +188,8 @@ async fn appends_that_heartbeats_pass_are_sent_once() {
     no_task_is_left().await;
 }
 
-/// Reads make heartbeats faster than the follower takes them, so the control lane always holds more than one write.
+/// Reads make heartbeats faster than the follower takes them, so the control lane always holds more
+/// than one write.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn appends_advance_while_heartbeats_fill_the_link() {
     const CONTROL_MAX: usize = 256;
@@ -173,9 +197,11 @@ async fn appends_advance_while_heartbeats_fill_the_link() {
     (setup.limits.write_ns, setup.limits.idle_ns, setup.limits.handshake_ns) = (HOUR, HOUR, HOUR);
     (setup.limits.write_bytes, setup.limits.control_messages_max) = (1 << 10, CONTROL_MAX);
     let (server, mut outside) = piped::start(&setup, &folder("lanes-starved"), 1 << 10).await;
-    let mut follower = Follower::greet(in_time("a dial", outside.dialled.recv()).await.expect("a pipe")).await;
+    let mut follower =
+        Follower::greet(in_time("a dial", outside.dialled.recv()).await.expect("a pipe")).await;
     leads(&server, 1).await;
-    let Reply::Registered { session } = in_time("a session", server.call(Request::Register)).await else {
+    let Reply::Registered { session } = in_time("a session", server.call(Request::Register)).await
+    else {
         panic!("found another answer to a registration")
     };
     follower.follow_to(LogIndex(2)).await;
@@ -195,7 +221,10 @@ async fn appends_advance_while_heartbeats_fill_the_link() {
         let (_, said) = follower.next().await;
         follower.answer(said).await;
         frames += 1;
-        assert!(frames < 16 * CONTROL_MAX, "found {frames} frames, expected both appends among them");
+        assert!(
+            frames < 16 * CONTROL_MAX,
+            "found {frames} frames, expected both appends among them"
+        );
     }
     drop(follower);
     assert_eq!(in_time("a shutdown", server.shutdown()).await.tasks_left, 0);
@@ -207,13 +236,16 @@ async fn appends_advance_while_heartbeats_fill_the_link() {
 async fn the_parts_of_a_large_append_follow_each_other_at_once() {
     let mut setup = Setup::with_learner("node 2");
     (setup.limits.handshake_ns, setup.limits.idle_ns) = (HOUR, HOUR);
-    let (server, mut outside, clock) = piped::start_on_a_clock(&setup, &folder("lanes-at-once"), 1 << 20).await;
-    let mut follower = Follower::greet(in_time("a dial", outside.dialled.recv()).await.expect("a pipe")).await;
+    let (server, mut outside, clock) =
+        piped::start_on_a_clock(&setup, &folder("lanes-at-once"), 1 << 20).await;
+    let mut follower =
+        Follower::greet(in_time("a dial", outside.dialled.recv()).await.expect("a pipe")).await;
     until("that the connection is in use", || server.stats().connections == 1).await;
     until("that the node runs", || server.inspect(|node| node.core().is_some())).await;
     clock.pass(setup.raft.timing.election_timeout_max_ns).await;
     leads(&server, 1).await;
-    let Reply::Registered { session } = in_time("a session", server.call(Request::Register)).await else {
+    let Reply::Registered { session } = in_time("a session", server.call(Request::Register)).await
+    else {
         panic!("found another answer to a registration")
     };
     follower.follow_to(LogIndex(2)).await;

@@ -1,4 +1,5 @@
-//! The production driver in its real environment: loopback sockets, the tokio runtime, and folders of the file system.
+//! The production driver in its real environment: loopback sockets, the tokio runtime, and folders
+//! of the file system.
 //!
 //! Not here: single operations on a folder (`files/folder.rs`).
 

@@ -1,4 +1,5 @@
-//! Names with slow or failing lookups, and names with several addresses of which at most one answers.
+//! Names with slow or failing lookups, and names with several addresses of which at most one
+//! answers.
 //!
 //! The tests bring their own resolver. Not here: the system's resolver (`dial`).
 
@@ -16,11 +17,14 @@ use squall_raft::types::NodeId;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::Semaphore;
 
-use crate::kit::{CLUSTER, MS, Setup, addresses, folder, get, in_time, no_task_is_left, read, until};
+use crate::kit::{
+    CLUSTER, MS, Setup, addresses, folder, get, in_time, no_task_is_left, read, until,
+};
 
 const NAME: &str = "member.test:7000";
 
-/// An address that never answers, like one behind a firewall that drops every packet: its backlog is full.
+/// An address that never answers, like one behind a firewall that drops every packet: its backlog
+/// is full.
 struct Silent {
     address: SocketAddr,
     _listener: TcpListener,
@@ -34,7 +38,9 @@ impl Silent {
         let listener = socket.listen(1).expect("a listener");
         let address = listener.local_addr().expect("an address");
         let mut backlog = Vec::new();
-        while let Ok(stream) = tokio::time::timeout(Duration::from_millis(300), TcpStream::connect(address)).await {
+        while let Ok(stream) =
+            tokio::time::timeout(Duration::from_millis(300), TcpStream::connect(address)).await
+        {
             backlog.push(stream.expect("a place in the backlog"));
         }
         Self { address, _listener: listener, _backlog: backlog }
@@ -57,7 +63,11 @@ impl Resolver {
             count.fetch_add(1, SeqCst);
             let (permits, addresses) = (Arc::clone(&of_lookup), addresses.clone());
             async move {
-                permits.acquire().await.map_err(|_| io::Error::other("no name server answers"))?.forget();
+                permits
+                    .acquire()
+                    .await
+                    .map_err(|_| io::Error::other("no name server answers"))?
+                    .forget();
                 Ok(addresses)
             }
         });
@@ -81,7 +91,14 @@ async fn a_client_finds_the_one_address_that_answers() {
     let (silent, mute) = (Silent::begin().await, TcpListener::bind("127.0.0.1:0").await.unwrap());
     let [nobody] = addresses();
     let mute_at = mute.local_addr().unwrap();
-    let all = vec![silent.address, mute_at, silent.address, at(&nobody), silent.address, at(server.address())];
+    let all = vec![
+        silent.address,
+        mute_at,
+        silent.address,
+        at(&nobody),
+        silent.address,
+        at(server.address()),
+    ];
     let resolver = Resolver::new(all);
     resolver.permits.add_permits(1_000);
     let client = resolver.client(200 * MS);

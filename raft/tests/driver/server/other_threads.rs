@@ -44,12 +44,15 @@ async fn on_a_plain_thread<T: Send + 'static>(work: impl FnOnce() -> T + Send + 
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_thread_without_tokio_may_ask_for_anything() {
-    let server: Arc<Server<AnyMachine, Native>> = Arc::new(Setup::single().start(&folder("plain-thread")).await);
+    let server: Arc<Server<AnyMachine, Native>> =
+        Arc::new(Setup::single().start(&folder("plain-thread")).await);
     leads(&server, 1).await;
     let shared = Arc::clone(&server);
     on_a_plain_thread(move || {
         let call = |request| block_on(shared.call(request));
-        let Reply::Registered { session } = call(Request::Register) else { panic!("found no session") };
+        let Reply::Registered { session } = call(Request::Register) else {
+            panic!("found no session")
+        };
         for sequence in 1..=3 {
             assert!(matches!(call(put(session, sequence, "a", b"1")), Reply::Applied { .. }));
             assert!(matches!(call(Request::Snapshot), Reply::SnapshotTaken { .. }));
@@ -60,13 +63,15 @@ async fn a_thread_without_tokio_may_ask_for_anything() {
     assert_eq!(server.halted(), None);
 }
 
-/// A task that waits for the state machine must not end with the runtime of the caller that caused it.
+/// A task that waits for the state machine must not end with the runtime of the caller that caused
+/// it.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_tasks_of_a_server_stay_on_its_runtime() {
     let env = client_env(&folder("own-runtime"));
     env.spawn(async {});
     for has_runtime in [false, true] {
-        let ((go, may_go), (done, is_done)) = (tokio::sync::oneshot::channel(), tokio::sync::oneshot::channel());
+        let ((go, may_go), (done, is_done)) =
+            (tokio::sync::oneshot::channel(), tokio::sync::oneshot::channel());
         let env = env.clone();
         on_a_plain_thread(move || {
             let other = tokio::runtime::Builder::new_current_thread().build().expect("a runtime");

@@ -1,4 +1,5 @@
-//! A server whose connections are pipes in memory. A test chooses their capacity, so a writer waits until the test reads.
+//! A server whose connections are pipes in memory. A test chooses their capacity, so a writer waits
+//! until the test reads.
 
 use std::io;
 use std::ops::Range;
@@ -57,7 +58,8 @@ pub struct UnderWay {
 }
 
 impl Outside {
-    /// Lets all dials of the server fail. One that came before would wait for its handshake, and keep the peer's connection out.
+    /// Lets all dials of the server fail. One that came before would wait for its handshake, and
+    /// keep the peer's connection out.
     pub async fn refuse_dials(&mut self) {
         self.dialled.close();
         while self.dialled.recv().await.is_some() {}
@@ -75,7 +77,8 @@ impl Outside {
 pub struct Clock(watch::Sender<u64>);
 
 impl Clock {
-    /// Advances the server's clock. On a single-threaded runtime, all work that becomes due is done on return.
+    /// Advances the server's clock. On a single-threaded runtime, all work that becomes due is done
+    /// on return.
     pub async fn pass(&self, ns: u64) {
         self.0.send_modify(|now| *now += ns);
         for _ in 0..20 {
@@ -85,7 +88,11 @@ impl Clock {
 }
 
 /// Like [`start`], with a clock that the test controls.
-pub async fn start_on_a_clock(setup: &Setup, folder: &Path, pipe_bytes: usize) -> (Server<AnyMachine, Piped>, Outside, Clock) {
+pub async fn start_on_a_clock(
+    setup: &Setup,
+    folder: &Path,
+    pipe_bytes: usize,
+) -> (Server<AnyMachine, Piped>, Outside, Clock) {
     let (clock, shown) = watch::channel(0);
     let (server, outside) = start_with(setup, folder, pipe_bytes, Some(shown)).await;
     (server, outside, Clock(clock))
@@ -97,14 +104,26 @@ pub fn for_a_client(pipe_bytes: usize) -> (Piped, mpsc::UnboundedReceiver<Duplex
     let (dials, dialled) = mpsc::unbounded_channel();
     let (native, disk_fails, knocked) = (Native::without_disk(), Arc::default(), Arc::default());
     (
-        Piped { native, pipe_bytes, dialled: dials, clock: Some(shown), disk_fails, disk_ops: Arc::default(), knocked },
+        Piped {
+            native,
+            pipe_bytes,
+            dialled: dials,
+            clock: Some(shown),
+            disk_fails,
+            disk_ops: Arc::default(),
+            knocked,
+        },
         dialled,
         Clock(clock),
     )
 }
 
 /// Starts a server. On a single-threaded runtime, none of its tasks has run yet on return.
-pub async fn start(setup: &Setup, folder: &Path, pipe_bytes: usize) -> (Server<AnyMachine, Piped>, Outside) {
+pub async fn start(
+    setup: &Setup,
+    folder: &Path,
+    pipe_bytes: usize,
+) -> (Server<AnyMachine, Piped>, Outside) {
     start_with(setup, folder, pipe_bytes, None).await
 }
 
@@ -115,7 +134,8 @@ pub async fn start_with(
     pipe_bytes: usize,
     clock: Option<watch::Receiver<u64>>,
 ) -> (Server<AnyMachine, Piped>, Outside) {
-    let Folder { boot, files } = Folder::open(&folder.join("node")).expect("a folder that nobody uses");
+    let Folder { boot, files } =
+        Folder::open(&folder.join("node")).expect("a folder that nobody uses");
     let (dials, dialled) = mpsc::unbounded_channel();
     let (listener, knocks) = mpsc::unbounded_channel();
     let heartbeats = Arc::new(AtomicU64::new(0));
@@ -186,7 +206,11 @@ impl Env for Piped {
     }
 
     async fn listen(&self, _address: &str) -> io::Result<Knocks> {
-        self.knocked.lock().expect("no test panics here").take().ok_or_else(|| io::ErrorKind::AddrInUse.into())
+        self.knocked
+            .lock()
+            .expect("no test panics here")
+            .take()
+            .ok_or_else(|| io::ErrorKind::AddrInUse.into())
     }
 
     async fn dial(&self, _address: &str) -> io::Result<DuplexStream> {
@@ -196,7 +220,9 @@ impl Env for Piped {
     }
 
     async fn disk(&self, op: DiskOp) -> Result<DiskReply, DiskError> {
-        self.disk_ops.most.fetch_max(self.disk_ops.now.fetch_add(1, Ordering::SeqCst) + 1, Ordering::SeqCst);
+        self.disk_ops
+            .most
+            .fetch_max(self.disk_ops.now.fetch_add(1, Ordering::SeqCst) + 1, Ordering::SeqCst);
         if self.disk_fails.load(Ordering::SeqCst) {
             return Err(DiskError::Io);
         }
@@ -222,7 +248,10 @@ impl Tap<AnyMachine> for Counting {
     }
 
     fn effect(&mut self, _now: LocalTime, effect: &Effect<Node<AnyMachine>>) {
-        if matches!(effect, Effect::Send { message: Message { body: Body::Heartbeat { .. }, .. }, .. }) {
+        if matches!(
+            effect,
+            Effect::Send { message: Message { body: Body::Heartbeat { .. }, .. }, .. }
+        ) {
             self.heartbeats.fetch_add(1, Ordering::SeqCst);
         }
     }

@@ -1,7 +1,7 @@
 //! Quiet connections: kept while both ends live, closed when one end is gone, and then made again.
 //!
-//! The test controls the clock, and the runtime has one thread. When the test looks at the server, all possible work is done,
-//! so the results do not depend on the machine's load.
+//! The test controls the clock, and the runtime has one thread. When the test looks at the server,
+//! all possible work is done, so the results do not depend on the machine's load.
 
 use squall_raft::server::codec::{self, Incoming};
 use squall_raft::server::frame::{self, Kind};
@@ -15,7 +15,8 @@ use crate::server::raw::{Raw, hello, hello_bytes, member};
 
 const PIPE_BYTES: usize = 4 << 10;
 
-/// A ping follows a silence of this length, or of at most twice this length if something was sent in between.
+/// A ping follows a silence of this length, or of at most twice this length if something was sent
+/// in between.
 const KEEPALIVE: u64 = 100;
 /// The silence after which a connection is closed.
 const IDLE: u64 = 250;
@@ -32,12 +33,14 @@ fn answer() -> Hello {
 }
 
 async fn next_dial(outside: &mut Outside) -> Raw<DuplexStream> {
-    let mut raw = Raw::on(in_time("a dial", outside.dialled.recv()).await.expect("a server that dials"));
+    let mut raw =
+        Raw::on(in_time("a dial", outside.dialled.recv()).await.expect("a server that dials"));
     assert!(matches!(raw.hear().await, Some(Incoming::Hello(Hello { to: NodeId(2), .. }))));
     raw
 }
 
-/// The server under test is node 2, a learner with nothing to send. The test plays node 1 and sends only pings.
+/// The server under test is node 2, a learner with nothing to send. The test plays node 1 and sends
+/// only pings.
 #[tokio::test(flavor = "current_thread")]
 async fn pings_keep_a_quiet_connection_and_silence_ends_it() {
     let mut setup = Setup::learner(&["node 1".to_owned(), "node 2".to_owned()]);
@@ -70,13 +73,15 @@ async fn pings_keep_a_quiet_connection_and_silence_ends_it() {
     end(server.shutdown()).await;
 }
 
-/// A frame that claims to be long swallows all pings after it. So its connection ends, although bytes arrive all the time.
+/// A frame that claims to be long swallows all pings after it. So its connection ends, although
+/// bytes arrive all the time.
 #[tokio::test(flavor = "current_thread")]
 async fn a_frame_that_never_ends_is_no_sign_of_life() {
     let mut setup = Setup::learner(&["node 1".to_owned(), "node 2".to_owned()]);
     (setup.limits.keepalive_ns, setup.limits.idle_ns) = (KEEPALIVE, IDLE);
     (setup.limits.write_ns, setup.limits.write_ns_per_kib) = (KEEPALIVE, 1);
-    let (server, mut outside, clock) = start_on_a_clock(&setup, &folder("endless"), PIPE_BYTES).await;
+    let (server, mut outside, clock) =
+        start_on_a_clock(&setup, &folder("endless"), PIPE_BYTES).await;
     outside.refuse_dials().await;
     let mut raw = Raw::on(outside.dial());
     let greeting = Hello { from: Some(member(1)), to: NodeId(2), ..hello(None) };
@@ -91,7 +96,10 @@ async fn a_frame_that_never_ends_is_no_sign_of_life() {
         assert!(beats < 20, "the connection is still open");
         let before = server.stats().bytes_received;
         raw.say(&ping()).await;
-        until("that the ping arrives", || server.stats().bytes_received > before || server.stats().idle_closed > 0).await;
+        until("that the ping arrives", || {
+            server.stats().bytes_received > before || server.stats().idle_closed > 0
+        })
+        .await;
         clock.pass(KEEPALIVE).await;
     }
     assert!(beats > 3, "an honest frame may take a while");
@@ -103,8 +111,8 @@ async fn end(shutdown: impl Future<Output = Shutdown>) {
     no_task_is_left().await;
 }
 
-/// When a long-lived connection breaks, the server redials at once. When a connection breaks immediately, a pause follows. The
-/// first such pause is short again.
+/// When a long-lived connection breaks, the server redials at once. When a connection breaks
+/// immediately, a pause follows. The first such pause is short again.
 #[tokio::test(flavor = "current_thread")]
 async fn a_connection_that_was_there_for_long_is_made_again_at_once() {
     let setup = Setup::with_learner("node 2");
@@ -137,11 +145,13 @@ async fn a_connection_that_was_there_for_long_is_made_again_at_once() {
     end(server.shutdown()).await;
 }
 
-/// An address may be wrong or taken over by another process. The answer must come from the expected member.
+/// An address may be wrong or taken over by another process. The answer must come from the expected
+/// member.
 #[tokio::test(flavor = "current_thread")]
 async fn nobody_else_at_the_address_of_a_peer_is_believed() {
     let setup = Setup::with_learner("node 2");
-    let (server, mut outside, clock) = start_on_a_clock(&setup, &folder("somebody-else"), PIPE_BYTES).await;
+    let (server, mut outside, clock) =
+        start_on_a_clock(&setup, &folder("somebody-else"), PIPE_BYTES).await;
     let wrong = [
         Hello { cluster: ClusterId(CLUSTER.0 + 1), ..answer() },
         Hello { from: Some(member(3)), ..answer() },
@@ -153,7 +163,11 @@ async fn nobody_else_at_the_address_of_a_peer_is_believed() {
         let mut raw = next_dial(&mut outside).await;
         raw.say(&hello_bytes(&greeting)).await;
         assert_eq!(raw.hear().await, None, "{greeting:?}");
-        assert_eq!((server.stats().strangers_refused, server.stats().connections), (refused, 0), "{greeting:?}");
+        assert_eq!(
+            (server.stats().strangers_refused, server.stats().connections),
+            (refused, 0),
+            "{greeting:?}"
+        );
         until("a failed dial", || server.stats().dial_failures == refused).await;
         clock.pass(setup.limits.redial_max_ns).await;
     }
@@ -164,11 +178,13 @@ async fn nobody_else_at_the_address_of_a_peer_is_believed() {
     end(server.shutdown()).await;
 }
 
-/// While the member with the smaller id dials, the other member's connection waits for the outcome. That wait is limited.
+/// While the member with the smaller id dials, the other member's connection waits for the outcome.
+/// That wait is limited.
 #[tokio::test(flavor = "current_thread")]
 async fn who_takes_a_dial_and_says_nothing_has_little_time() {
     let setup = Setup::with_learner("node 2");
-    let (server, mut outside, clock) = start_on_a_clock(&setup, &folder("mute-peer"), PIPE_BYTES).await;
+    let (server, mut outside, clock) =
+        start_on_a_clock(&setup, &folder("mute-peer"), PIPE_BYTES).await;
     let mut mute = next_dial(&mut outside).await;
     let mut waiting = Vec::new();
     for boot in 1..=3 {
@@ -198,7 +214,8 @@ async fn who_takes_a_dial_and_says_nothing_has_little_time() {
 async fn a_client_that_pings_stays() {
     let mut setup = Setup::with_learner("node 2");
     setup.limits.session_idle_ns = IDLE;
-    let (server, mut outside, clock) = start_on_a_clock(&setup, &folder("pinging"), PIPE_BYTES).await;
+    let (server, mut outside, clock) =
+        start_on_a_clock(&setup, &folder("pinging"), PIPE_BYTES).await;
     outside.refuse_dials().await;
     let mut raw = Raw::on(outside.dial());
     raw.say(&hello_bytes(&hello(None))).await;
@@ -212,7 +229,11 @@ async fn a_client_that_pings_stays() {
     }
     assert_eq!(server.stats().idle_closed, 0);
     clock.pass(IDLE).await;
-    assert_eq!(server.stats().idle_closed, 0, "after such a jump of its clock, the server first reads what may have come");
+    assert_eq!(
+        server.stats().idle_closed,
+        0,
+        "after such a jump of its clock, the server first reads what may have come"
+    );
     clock.pass(IDLE / 8).await;
     // The server answered its pings.
     while let Some(said) = raw.hear().await {

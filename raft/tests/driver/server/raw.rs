@@ -39,15 +39,24 @@ pub fn request_bytes(id: u64, request: &Request) -> Vec<u8> {
 
 impl Raw {
     pub async fn connect(address: &str) -> Self {
-        Self::on(in_time("a connection", TcpStream::connect(address)).await.expect("a server that listens"))
+        Self::on(
+            in_time("a connection", TcpStream::connect(address))
+                .await
+                .expect("a server that listens"),
+        )
     }
 
     /// Connects and does the handshake as a member or a client.
     pub async fn greet(address: &str, from: Option<u64>) -> Self {
         let mut raw = Self::connect(address).await;
         raw.say(&hello_bytes(&hello(from))).await;
-        let Some(Incoming::Hello(answer)) = raw.hear().await else { panic!("found no greeting, expected one") };
-        assert_eq!((answer.cluster, answer.from, answer.to), (CLUSTER, Some(member(1)), NodeId(from.unwrap_or(0))));
+        let Some(Incoming::Hello(answer)) = raw.hear().await else {
+            panic!("found no greeting, expected one")
+        };
+        assert_eq!(
+            (answer.cluster, answer.from, answer.to),
+            (CLUSTER, Some(member(1)), NodeId(from.unwrap_or(0)))
+        );
         raw
     }
 }
@@ -57,7 +66,8 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Raw<T> {
         Self { stream, receiver: Receiver::new(Limits::default()) }
     }
 
-    /// Sends bytes. The other end may have closed the connection already; the test notices that when it reads.
+    /// Sends bytes. The other end may have closed the connection already; the test notices that
+    /// when it reads.
     pub async fn say(&mut self, bytes: &[u8]) {
         let _ = in_time("that bytes are taken", self.stream.write_all(bytes)).await;
     }
@@ -69,7 +79,9 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Raw<T> {
                 if let Some(incoming) = self.receiver.next().expect("frames of ours") {
                     return Some(incoming);
                 }
-                if !matches!(self.stream.read_buf(self.receiver.buffer()).await, Ok(read) if read > 0) {
+                if !matches!(
+                    self.stream.read_buf(self.receiver.buffer()).await, Ok(read) if read > 0
+                ) {
                     return None;
                 }
             }

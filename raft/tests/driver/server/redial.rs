@@ -1,4 +1,5 @@
-//! The pauses between dials of a dead peer grow, no backlog builds up for it, and it is found again when it returns.
+//! The pauses between dials of a dead peer grow, no backlog builds up for it, and it is found again
+//! when it returns.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -47,7 +48,12 @@ async fn a_dead_peer_costs_little_and_is_found_when_it_is_back() {
     setup.limits.control_messages_max = 4;
     setup.limits.bulk_messages_max = 4;
     let Folder { boot, files } = Folder::open(&folder.join("node")).unwrap();
-    let network = Watched { tcp: Tcp::default(), clock: Native::without_disk(), dials: Arc::default(), open: Arc::default() };
+    let network = Watched {
+        tcp: Tcp::default(),
+        clock: Native::without_disk(),
+        dials: Arc::default(),
+        open: Arc::default(),
+    };
     let (dials, open) = (Arc::clone(&network.dials), Arc::clone(&network.open));
     let server = setup.start_in(Standard::new(Native::new(files), network), boot).await;
 
@@ -57,7 +63,11 @@ async fn a_dead_peer_costs_little_and_is_found_when_it_is_back() {
         let pause = pair[1].0 - pair[0].0;
         let least = (MIN << ordinal.min(10)).min(MAX / 2);
         // The tolerance is larger than the rounding error of the delay's 32-bit floats.
-        assert!(pause + MS / 10 >= least, "found a pause of {pause} ns before dial {}, expected {least}", ordinal + 2);
+        assert!(
+            pause + MS / 10 >= least,
+            "found a pause of {pause} ns before dial {}, expected {least}",
+            ordinal + 2
+        );
     }
     until("that messages are dropped", || server.stats().dropped_open >= 5).await;
     let stats = server.stats();

@@ -1,5 +1,5 @@
-//! Servers that fall silent without closing the connection: stopped processes, pulled cables, firewalls that drop packets.
-//! Also: whether an unanswered request was sent.
+//! Servers that fall silent without closing the connection: stopped processes, pulled cables,
+//! firewalls that drop packets. Also: whether an unanswered request was sent.
 //!
 //! The test plays the server, or a client of an earlier release.
 
@@ -54,11 +54,13 @@ async fn a_server_that_falls_silent_is_given_up() {
     no_task_is_left().await;
 }
 
-/// Servers of release 0.1.0 do not announce pings in their handshake and never answer any. They may take any time to answer.
+/// Servers of release 0.1.0 do not announce pings in their handshake and never answer any. They may
+/// take any time to answer.
 #[tokio::test]
 async fn a_server_of_an_earlier_release_is_not_taken_for_dead() {
     let pretender = Pretender::begin().await;
-    let client = pretender.client_with(|options| (options.keepalive_ns, options.silence_ns) = (5 * MS, 10 * MS));
+    let client = pretender
+        .client_with(|options| (options.keepalive_ns, options.silence_ns) = (5 * MS, 10 * MS));
     let asked = tokio::spawn(async move { client.call(question(1)).await });
     let mut raw = pretender.accept().await;
     raw.say(&hello_bytes(&GREETING)).await;
@@ -72,8 +74,8 @@ async fn a_server_of_an_earlier_release_is_not_taken_for_dead() {
     no_task_is_left().await;
 }
 
-/// Clients of release 0.1.0 send a ping after ten quiet seconds and ignore the reply. In a handshake they read only the
-/// server's identity.
+/// Clients of release 0.1.0 send a ping after ten quiet seconds and ignore the reply. In a
+/// handshake they read only the server's identity.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_client_of_an_earlier_release_is_served() {
     let server = Setup::single().start(&folder("earlier-client").join("node")).await;
@@ -106,9 +108,13 @@ async fn what_was_never_sent_is_told_from_what_may_have_happened() {
     drop((client, raw, pretender));
 
     let [nobody] = crate::kit::addresses();
-    let client: Client<Native> = Client::new(Native::without_disk(), Options::new(CLUSTER, NodeId(1), nobody));
+    let client: Client<Native> =
+        Client::new(Native::without_disk(), Options::new(CLUSTER, NodeId(1), nobody));
     for _ in 0..10 {
-        assert_eq!(in_time("a loss", client.ask(question(1), HOUR)).await, Err(Unanswered::NeverSent));
+        assert_eq!(
+            in_time("a loss", client.ask(question(1), HOUR)).await,
+            Err(Unanswered::NeverSent)
+        );
         assert_eq!(in_time("a loss", client.call(question(1))).await, Err(Lost));
         tokio::time::sleep(Duration::from_millis(1)).await;
     }

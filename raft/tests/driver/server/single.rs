@@ -18,8 +18,8 @@ use squall_raft::types::{BootNumber, LogIndex, SessionId, Term};
 use tokio::sync::Semaphore;
 
 use crate::kit::{
-    CLUSTER, HOUR, Setup, client_env, connect, folder, get, in_time, leads, no_task_is_left, put, read, register, until, value,
-    write,
+    CLUSTER, HOUR, Setup, client_env, connect, folder, get, in_time, leads, no_task_is_left, put,
+    read, register, until, value, write,
 };
 use crate::server::piped;
 use crate::server::raw::{Raw, hello, hello_bytes, member, request_bytes};
@@ -39,7 +39,10 @@ async fn what_was_acknowledged_is_there_after_a_restart() {
         assert_eq!(read(&client, "boot").await, Some(Bytes::from(vec![boot])));
         assert!(server.live_tasks() > 0);
         assert_eq!(server.halted(), None);
-        assert_eq!(in_time("a shutdown", server.shutdown()).await, Shutdown { drained: true, tasks_left: 0 });
+        assert_eq!(
+            in_time("a shutdown", server.shutdown()).await,
+            Shutdown { drained: true, tasks_left: 0 }
+        );
     }
     no_task_is_left().await;
 }
@@ -61,11 +64,15 @@ async fn limits_that_bind_are_counted() {
     assert_ne!(register(&client).await, session);
     assert_eq!(server.bound().count(Limit::Sessions), 1);
     drop(client);
-    assert_eq!(in_time("a shutdown", server.shutdown()).await, Shutdown { drained: true, tasks_left: 0 });
+    assert_eq!(
+        in_time("a shutdown", server.shutdown()).await,
+        Shutdown { drained: true, tasks_left: 0 }
+    );
     no_task_is_left().await;
 }
 
-/// This test bypasses the client library, which would hide a second answer: it forgets an id with the first one.
+/// This test bypasses the client library, which would hide a second answer: it forgets an id with
+/// the first one.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_was_asked_is_answered_once() {
     let folder = folder("once");
@@ -80,14 +87,19 @@ async fn what_was_asked_is_answered_once() {
     raw.finish().await;
     let mut answered = Vec::new();
     while let Some(said) = raw.hear().await {
-        let Incoming::Reply { id, reply } = said else { panic!("found {said:?}, expected an answer") };
+        let Incoming::Reply { id, reply } = said else {
+            panic!("found {said:?}, expected an answer")
+        };
         assert_eq!(value(&reply).as_deref(), Some(&b"value"[..]));
         answered.push(id);
     }
     answered.sort_unstable();
     assert!(answered.iter().copied().eq(0..100), "{answered:?}");
     drop(client);
-    assert_eq!(in_time("a shutdown", server.shutdown()).await, Shutdown { drained: true, tasks_left: 0 });
+    assert_eq!(
+        in_time("a shutdown", server.shutdown()).await,
+        Shutdown { drained: true, tasks_left: 0 }
+    );
     no_task_is_left().await;
 }
 
@@ -108,7 +120,8 @@ async fn a_port_in_use_is_named() {
     no_task_is_left().await;
 }
 
-/// Some limits would make a channel or a semaphore panic, and some timeouts would close every connection.
+/// Some limits would make a channel or a semaphore panic, and some timeouts would close every
+/// connection.
 #[tokio::test]
 async fn limits_without_a_meaning_are_refused_by_name() {
     let folder = folder("limits");
@@ -130,7 +143,9 @@ async fn limits_without_a_meaning_are_refused_by_name() {
         let mut setup = Setup::single();
         change(&mut setup.limits);
         match Server::start(env.clone(), setup.config(boot), ()).await {
-            Err(error @ StartError::Limits(_)) => assert!(error.to_string().starts_with(&format!("{name}: found ")), "{error}"),
+            Err(error @ StartError::Limits(_)) => {
+                assert!(error.to_string().starts_with(&format!("{name}: found ")), "{error}")
+            }
             Err(error) => panic!("found {error}, expected {name} to be refused"),
             Ok(_) => panic!("found a server, expected {name} to be refused"),
         }
@@ -166,12 +181,15 @@ impl StateMachine for Fragile {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_panic_within_the_node_halts_it() {
     let folder = folder("panic");
-    let server = Setup { machine: AnyMachine::new(Fragile), ..Setup::single() }.start(&folder.join("node")).await;
+    let server = Setup { machine: AnyMachine::new(Fragile), ..Setup::single() }
+        .start(&folder.join("node"))
+        .await;
     let env = client_env(&folder);
     let client = connect(&env, 1, server.address());
     let session = register(&client).await;
 
-    let command = |sequence, command| Request::Command { session, sequence, first_outstanding: 1, command };
+    let command =
+        |sequence, command| Request::Command { session, sequence, first_outstanding: 1, command };
     let halted = server.until_halted();
     let broken = client.call(command(1, Bytes::from_static(b"break")));
     let (_, reply) = in_time("that the node halts", async { tokio::join!(halted, broken) }).await;
@@ -185,7 +203,8 @@ async fn a_panic_within_the_node_halts_it() {
     no_task_is_left().await;
 }
 
-/// The node acknowledges nothing that the disk failed to write. It halts, and ignores all later messages.
+/// The node acknowledges nothing that the disk failed to write. It halts, and ignores all later
+/// messages.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_disk_that_fails_halts_the_node() {
     let mut setup = Setup::with_learner("node 2");
@@ -194,7 +213,8 @@ async fn a_disk_that_fails_halts_the_node() {
     let (server, mut outside) = piped::start(&setup, &folder("failing-disk"), 4 << 10).await;
     outside.refuse_dials().await;
     leads(&server, 1).await;
-    let Reply::Registered { session } = in_time("a session", server.call(Request::Register)).await else {
+    let Reply::Registered { session } = in_time("a session", server.call(Request::Register)).await
+    else {
         panic!("found another answer to a registration")
     };
     let term = || server.inspect(|node| node.core().map(|core| core.hard_state().term));
@@ -226,11 +246,18 @@ async fn a_disk_that_fails_halts_the_node() {
 
 /// Node 2 answers a heartbeat of a term that node 1 does not know.
 fn answer_of_term(term: Term) -> bytes::BytesMut {
-    let envelope =
-        Envelope { cluster: CLUSTER, from: member(2), to: member(1), term, boot: BootNumber(0), ..Envelope::default() };
+    let envelope = Envelope {
+        cluster: CLUSTER,
+        from: member(2),
+        to: member(1),
+        term,
+        boot: BootNumber(0),
+        ..Envelope::default()
+    };
     let body = Body::HeartbeatAck { tail: LogIndex(0), matched: LogIndex(0) };
     let mut bytes = bytes::BytesMut::new();
-    codec::encode_message(&Message { envelope, body }, &codec::Limits::default(), &mut bytes).expect("a short message");
+    codec::encode_message(&Message { envelope, body }, &codec::Limits::default(), &mut bytes)
+        .expect("a short message");
     bytes
 }
 
@@ -256,8 +283,16 @@ async fn an_answer_that_is_too_long_is_refused() {
     let session = register(&client).await;
     let command = Operation::Append { key: "k".into(), value: vec![7; 1_000_000].into() }.encode();
     for sequence in 1..=u64::from(setup.limits.codec.message_bytes_max) / 1_000_000 + 1 {
-        let request = Request::Command { session, sequence, first_outstanding: sequence, command: command.clone() };
+        let request = Request::Command {
+            session,
+            sequence,
+            first_outstanding: sequence,
+            command: command.clone(),
+        };
         assert!(matches!(in_time("an answer", server.call(request)).await, Reply::Applied { .. }));
     }
-    assert_eq!(in_time("an answer", client.call(get("k"))).await, Ok(Reply::Refused(Refused::TooLarge)));
+    assert_eq!(
+        in_time("an answer", client.call(get("k"))).await,
+        Ok(Reply::Refused(Refused::TooLarge))
+    );
 }

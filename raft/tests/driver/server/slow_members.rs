@@ -1,4 +1,5 @@
-//! Queries of the cluster client among members that answer late or cannot be reached. The test plays them and moves the clock.
+//! Queries of the cluster client among members that answer late or cannot be reached. The test
+//! plays them and moves the clock.
 
 use bytes::Bytes;
 use squall_raft::node::request::Reply;
@@ -16,21 +17,28 @@ use crate::server::piped::{self, Clock, Piped};
 use crate::server::raw::{Raw, hello_bytes};
 
 /// Each way to read. `None` is the local query.
-const WAYS: [Option<Reading>; 4] = [Some(Reading::Round), Some(Reading::Lease), Some(Reading::AnyMember), None];
+const WAYS: [Option<Reading>; 4] =
+    [Some(Reading::Round), Some(Reading::Lease), Some(Reading::AnyMember), None];
 
 const ANSWER: Reply = Reply::Answered { applied: LogIndex(1), output: Bytes::new() };
 
 /// A client that never pings, the connections that it dials, and its clock.
 fn client(members: u64) -> (ClusterClient<Piped>, UnboundedReceiver<DuplexStream>, Clock) {
     let (env, dialled, clock) = piped::for_a_client(1 << 16);
-    let options = |node| Options { keepalive_ns: HOUR, silence_ns: HOUR, ..Options::new(CLUSTER, NodeId(node), "a member") };
+    let options = |node| Options {
+        keepalive_ns: HOUR,
+        silence_ns: HOUR,
+        ..Options::new(CLUSTER, NodeId(node), "a member")
+    };
     (ClusterClient::with_connections(env, (1..=members).map(options)), dialled, clock)
 }
 
 /// Accepts the next connection. Only member 1 answers the handshake.
 async fn accept(dialled: &mut UnboundedReceiver<DuplexStream>) -> (NodeId, Raw<DuplexStream>) {
     let mut raw = Raw::on(in_time("a dial", dialled.recv()).await.expect("a pipe"));
-    let Some(Incoming::Hello(hello)) = raw.hear().await else { panic!("found no greeting, expected one") };
+    let Some(Incoming::Hello(hello)) = raw.hear().await else {
+        panic!("found no greeting, expected one")
+    };
     if hello.to == NodeId(1) {
         raw.say(&hello_bytes(&GREETING)).await;
     }
@@ -95,7 +103,8 @@ async fn a_member_that_cannot_be_reached_has_no_turn() {
     let mut connections = [accept(&mut dialled).await, accept(&mut dialled).await];
     connections.sort_by_key(|(node, _)| *node);
     let [(_, mut raw), _silent] = connections;
-    // The first handshake of member 2 has failed by then, and a query would wait for the second one.
+    // The first handshake of member 2 has failed by then, and a query would wait for the second
+    // one.
     pass_ms(&clock, 1_100).await;
     assert_eq!(Vec::from_iter(client.troubles().into_keys()), [NodeId(2)]);
     let member = tokio::spawn(async move {
@@ -106,7 +115,10 @@ async fn a_member_that_cannot_be_reached_has_no_turn() {
     for way in [None, None, Some(Reading::AnyMember), Some(Reading::AnyMember)] {
         let asked = read(&client, way);
         clock.pass(0).await;
-        assert!(asked.is_finished(), "found a query that waits, expected the answer of member 1: {way:?}");
+        assert!(
+            asked.is_finished(),
+            "found a query that waits, expected the answer of member 1: {way:?}"
+        );
         assert!(asked.await.expect("no panic"));
     }
     member.abort();

@@ -51,11 +51,14 @@ async fn heartbeats_go_on_between_slow_queries_of_many_clients() {
 
 async fn heartbeats_go_on(count: u64) {
     let mut setup = Setup::with_learner("node 2");
-    (setup.limits.handshake_ns, setup.limits.write_ns, setup.raft.timing.disk_stall_ns) = (HOUR, HOUR, HOUR);
+    (setup.limits.handshake_ns, setup.limits.write_ns, setup.raft.timing.disk_stall_ns) =
+        (HOUR, HOUR, HOUR);
     let (clock, shown) = watch::channel(0);
     let machine = Slow { clock: clock.clone(), heartbeats: Arc::default() };
     setup.machine = AnyMachine::new(machine.clone());
-    let (server, outside) = piped::start_with(&setup, &folder(&format!("slow-queries-{count}")), 1 << 20, Some(shown)).await;
+    let (server, outside) =
+        piped::start_with(&setup, &folder(&format!("slow-queries-{count}")), 1 << 20, Some(shown))
+            .await;
     machine.heartbeats.get_or_init(|| Arc::clone(&outside.heartbeats));
     until("that the node runs", || server.look(|node| node.core().is_some())).await;
     clock.send_modify(|now| *now += setup.raft.timing.election_timeout_max_ns);
@@ -75,7 +78,9 @@ async fn heartbeats_go_on(count: u64) {
         for client in &mut clients {
             for _ in 0..QUERIES / count {
                 match client.hear().await {
-                    Some(Incoming::Reply { reply: Reply::Answered { output, .. }, .. }) => seen.push(output),
+                    Some(Incoming::Reply { reply: Reply::Answered { output, .. }, .. }) => {
+                        seen.push(output)
+                    }
                     other => panic!("found {other:?}, expected an answer"),
                 }
             }
@@ -90,6 +95,10 @@ async fn heartbeats_go_on(count: u64) {
     .await;
 
     let seen = answers.await.expect("no panic");
-    let silent_ns = seen.chunk_by(Bytes::eq).map(|same| same.len() as u64 * QUERY_NS).max().unwrap_or(0);
-    assert!(silent_ns < setup.raft.timing.election_timeout_min_ns, "found {silent_ns} ns of queries without a heartbeat");
+    let silent_ns =
+        seen.chunk_by(Bytes::eq).map(|same| same.len() as u64 * QUERY_NS).max().unwrap_or(0);
+    assert!(
+        silent_ns < setup.raft.timing.election_timeout_min_ns,
+        "found {silent_ns} ns of queries without a heartbeat"
+    );
 }

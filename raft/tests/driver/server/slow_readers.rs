@@ -1,4 +1,5 @@
-//! Clients that request much and read nothing cost only the memory of a few answers, and do not affect other clients.
+//! Clients that request much and read nothing cost only the memory of a few answers, and do not
+//! affect other clients.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -11,10 +12,13 @@ use squall_raft::server::Server;
 use squall_raft::server::codec::Incoming;
 use squall_raft::server::native::Native;
 
-use crate::kit::{HOUR, MS, Setup, ask, client_env, connect, folder, in_time, no_task_is_left, register, until};
+use crate::kit::{
+    HOUR, MS, Setup, ask, client_env, connect, folder, in_time, no_task_is_left, register, until,
+};
 use crate::server::raw::{Raw, request_bytes};
 
-/// Longer than an answer that fits into a client's own buffer, so it counts towards the shared limit.
+/// Longer than an answer that fits into a client's own buffer, so it counts towards the shared
+/// limit.
 const LONG: usize = 100 << 10;
 const CLIENTS: usize = 8;
 /// More than a connection can buffer.
@@ -74,7 +78,12 @@ fn len(reply: &Reply) -> usize {
 
 async fn start(setup: &Setup, test: &str) -> (Server<AnyMachine, Native>, Counting) {
     let counting = Counting::default();
-    (Setup { machine: AnyMachine::new(counting.clone()), ..setup.clone() }.start(&folder(test)).await, counting)
+    (
+        Setup { machine: AnyMachine::new(counting.clone()), ..setup.clone() }
+            .start(&folder(test))
+            .await,
+        counting,
+    )
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -90,24 +99,33 @@ async fn answers_that_nobody_reads_take_no_more_memory_than_there_is_for_them() 
     let mut deaf = Vec::new();
     for _ in 0..CLIENTS {
         let mut raw = Raw::greet(server.address(), None).await;
-        let questions: Vec<u8> = (0..QUESTIONS).flat_map(|id| request_bytes(id, &query(LONG))).collect();
+        let questions: Vec<u8> =
+            (0..QUESTIONS).flat_map(|id| request_bytes(id, &query(LONG))).collect();
         raw.say(&questions).await;
         deaf.push(raw);
     }
-    until("that all questions are taken", || server.stats().frames_received > CLIENTS as u64 * QUESTIONS).await;
+    until("that all questions are taken", || {
+        server.stats().frames_received > CLIENTS as u64 * QUESTIONS
+    })
+    .await;
     // A client with small answers is served as usual.
     for asked in 0..100 {
         assert_eq!(len(&ask(&client, &query(asked)).await), asked);
     }
     // Each of the two threads may hold one answer when it finds that there is no room for it.
     let most = machine.most.load(Ordering::SeqCst);
-    assert!(most <= setup.limits.answers_bytes_max + 3 * LONG, "{most} bytes of answers were in memory");
+    assert!(
+        most <= setup.limits.answers_bytes_max + 3 * LONG,
+        "{most} bytes of answers were in memory"
+    );
 
     // A client that reads gets all its answers. Afterwards there is room for others again.
     let mut reader = deaf.pop().expect("several");
     drop(deaf);
     for _ in 0..QUESTIONS {
-        let Some(Incoming::Reply { reply, .. }) = reader.hear().await else { panic!("found an end, expected an answer") };
+        let Some(Incoming::Reply { reply, .. }) = reader.hear().await else {
+            panic!("found an end, expected an answer")
+        };
         assert_eq!(len(&reply), LONG);
     }
     assert_eq!(len(&ask(&client, &query(3 << 20)).await), 3 << 20, "longer than all the room");
@@ -116,8 +134,8 @@ async fn answers_that_nobody_reads_take_no_more_memory_than_there_is_for_them() 
     no_task_is_left().await;
 }
 
-/// Answers to commands are produced when the commands are applied. If there is no room, the client gets `Unknown` and asks
-/// again.
+/// Answers to commands are produced when the commands are applied. If there is no room, the client
+/// gets `Unknown` and asks again.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn answers_to_commands_that_find_no_room_can_be_had_later() {
     let mut setup = Setup::single();
@@ -139,7 +157,9 @@ async fn answers_to_commands_that_find_no_room_can_be_had_later() {
     until("an answer without room", || server.stats().answers_without_room > 0).await;
     let mut unknown = Vec::new();
     for _ in 1..=120 {
-        let Some(Incoming::Reply { id, reply }) = deaf.hear().await else { panic!("found an end, expected an answer") };
+        let Some(Incoming::Reply { id, reply }) = deaf.hear().await else {
+            panic!("found an end, expected an answer")
+        };
         match reply {
             Reply::Unknown => unknown.push(id),
             reply => assert_eq!(len(&reply), LONG),

@@ -2,7 +2,10 @@
 
 use squall_raft::server::Shutdown;
 
-use crate::kit::{HOUR, MS, Setup, client_env, connect, folder, get, in_time, no_task_is_left, read, register, until, write};
+use crate::kit::{
+    HOUR, MS, Setup, client_env, connect, folder, get, in_time, no_task_is_left, read, register,
+    until, write,
+};
 use crate::server::raw::{Raw, hello, hello_bytes};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -29,7 +32,10 @@ async fn who_says_nothing_is_hung_up_on_and_keeps_nobody_out() {
     // This client finished its handshake in time, and stays connected.
     assert_eq!(read(&client, "key").await.as_deref(), Some(&b"value"[..]));
     drop(client);
-    assert_eq!(in_time("a shutdown", server.shutdown()).await, Shutdown { drained: true, tasks_left: 0 });
+    assert_eq!(
+        in_time("a shutdown", server.shutdown()).await,
+        Shutdown { drained: true, tasks_left: 0 }
+    );
     no_task_is_left().await;
 }
 
@@ -51,7 +57,10 @@ async fn more_clients_than_there_is_room_for_are_hung_up_on() {
     let session = register(&client).await;
     write(&client, session, 1, "key", b"value").await;
     drop((client, second));
-    assert_eq!(in_time("a shutdown", server.shutdown()).await, Shutdown { drained: true, tasks_left: 0 });
+    assert_eq!(
+        in_time("a shutdown", server.shutdown()).await,
+        Shutdown { drained: true, tasks_left: 0 }
+    );
     no_task_is_left().await;
 }
 
@@ -64,11 +73,15 @@ async fn a_client_that_falls_silent_is_hung_up_on() {
     let mut raw = Raw::greet(server.address(), None).await;
     raw.hear_the_end().await;
     assert_eq!(server.stats().idle_closed, 1);
-    assert_eq!(in_time("a shutdown", server.shutdown()).await, Shutdown { drained: true, tasks_left: 0 });
+    assert_eq!(
+        in_time("a shutdown", server.shutdown()).await,
+        Shutdown { drained: true, tasks_left: 0 }
+    );
     no_task_is_left().await;
 }
 
-/// This client pings, so it is not silent. Without the write timeout, the server would keep its connection for ever.
+/// This client pings, so it is not silent. Without the write timeout, the server would keep its
+/// connection for ever.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_client_that_does_not_take_its_answers_is_hung_up_on() {
     let folder = folder("deaf");
@@ -81,8 +94,8 @@ async fn a_client_that_does_not_take_its_answers_is_hung_up_on() {
     write(&client, session, 1, "large", &vec![7; 512 << 10]).await;
     let with_client = server.live_tasks();
     let mut deaf = Raw::greet(server.address(), None).await;
-    // More than the system buffers, but no more requests than the server accepts. So the server also waits for further
-    // requests.
+    // More than the system buffers, but no more requests than the server accepts. So the server
+    // also waits for further requests.
     for id in 0..100 {
         deaf.say(&crate::server::raw::request_bytes(id, &get("large"))).await;
     }
@@ -90,6 +103,9 @@ async fn a_client_that_does_not_take_its_answers_is_hung_up_on() {
     until("that its tasks are gone", || server.live_tasks() == with_client).await;
     assert_eq!(read(&client, "large").await.map(|value| value.len()), Some(512 << 10));
     drop((client, deaf));
-    assert_eq!(in_time("a shutdown", server.shutdown()).await, Shutdown { drained: true, tasks_left: 0 });
+    assert_eq!(
+        in_time("a shutdown", server.shutdown()).await,
+        Shutdown { drained: true, tasks_left: 0 }
+    );
     no_task_is_left().await;
 }

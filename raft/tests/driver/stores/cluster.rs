@@ -1,4 +1,5 @@
-//! Three members go through restarts, a truncation, purges and the transfer of a snapshot, on each kind of store.
+//! Three members go through restarts, a truncation, purges and the transfer of a snapshot, on each
+//! kind of store.
 
 use squall_raft::node::request::Request;
 use squall_raft::server::stores::{LogStore as _, MemLog, SnapshotStore as _};
@@ -19,7 +20,8 @@ impl Cluster {
     async fn start(with_stores: fn(Member) -> Member) -> Self {
         let mut members = Member::voters().map(with_stores);
         for Member { raft, .. } in &mut members {
-            // A leader without followers keeps appending, entries are read back, and a snapshot has several parts.
+            // A leader without followers keeps appending, entries are read back, and a snapshot has
+            // several parts.
             raft.elections.check_quorum = false;
             raft.limits.log_cache_bytes_max = 4_000;
             raft.limits.append_bytes_max = 8_000;
@@ -81,7 +83,9 @@ impl Cluster {
         let (leader, others) = self.isolate_leader().await;
         let server = self.server(leader);
         let last = span(server).1;
-        let is_durable = || server.look(|node| node.core().is_some_and(|core| core.durable_log().index.0 > last));
+        let is_durable = || {
+            server.look(|node| node.core().is_some_and(|core| core.durable_log().index.0 > last))
+        };
         tokio::select! {
             biased;
             reply = server.call(Request::Register) => panic!("found {reply:?} without a quorum"),
@@ -109,15 +113,22 @@ impl Cluster {
             }
         })
         .await;
-        // Appends from before the purge wait in a queue until its breaker opens. They would make the snapshot needless.
+        // Appends from before the purge wait in a queue until its breaker opens. They would make
+        // the snapshot needless.
         let first = self.members[0].raft.me.node;
         for server in self.servers.iter().flatten() {
-            until("an open breaker", || server.status().member(first).unwrap().breaker == Some(Breaker::Open)).await;
+            until("an open breaker", || {
+                server.status().member(first).unwrap().breaker == Some(Breaker::Open)
+            })
+            .await;
         }
         self.up(&[0]).await;
         self.write(3).await;
         self.agree().await;
-        assert!(span(self.server(0)).0 >= lacked, "the log of the first member begins behind the snapshot");
+        assert!(
+            span(self.server(0)).0 >= lacked,
+            "the log of the first member begins behind the snapshot"
+        );
     }
 
     async fn restart_all(&mut self) {
@@ -143,10 +154,14 @@ async fn a_cluster_on_log_stores_loses_nothing() {
     let mut cluster = Cluster::start(Member::with_log).await;
     assert!(cluster.go_through_everything().await.log().notes().truncations > 0);
     for member in &cluster.members {
-        assert!(member.log().inner.first_and_last().is_some_and(|(first, _)| first > 30), "the store was purged");
+        assert!(
+            member.log().inner.first_and_last().is_some_and(|(first, _)| first > 30),
+            "the store was purged"
+        );
         let files = member.files();
         assert!(
-            files.iter().any(|file| file.starts_with("snap-")) && !files.iter().any(|file| file.starts_with("wal-")),
+            files.iter().any(|file| file.starts_with("snap-"))
+                && !files.iter().any(|file| file.starts_with("wal-")),
             "{files:?}"
         );
     }
@@ -167,7 +182,10 @@ async fn a_cluster_on_snapshot_stores_and_the_built_in_log_loses_nothing() {
     let mut cluster = Cluster::start(Member::with_snapshots).await;
     cluster.go_through_everything().await;
     for member in &cluster.members {
-        assert!(member.snapshots().count("publish") > 0 && !member.files().iter().any(|file| file.starts_with("snap-")));
+        assert!(
+            member.snapshots().count("publish") > 0
+                && !member.files().iter().any(|file| file.starts_with("snap-"))
+        );
     }
 }
 
@@ -191,11 +209,16 @@ async fn the_others_refuse_a_member_whose_log_store_is_an_older_copy() {
         cluster.write(1).await;
         cluster.agree().await;
     }
-    // The member tells its position when it starts. The second member must hear it, because the third is down.
+    // The member tells its position when it starts. The second member must hear it, because the
+    // third is down.
     cluster.down(&[0, 1, 2]);
     cluster.up(&[0, 1]).await;
     cluster.write(1).await;
     cluster.down(&[0]);
-    let halted = halt_of(Member { log: Some(backup), ..cluster.members[0].clone() }.start().await).await;
-    assert!(halted.reason.starts_with("another member has seen this member further on"), "{halted}");
+    let halted =
+        halt_of(Member { log: Some(backup), ..cluster.members[0].clone() }.start().await).await;
+    assert!(
+        halted.reason.starts_with("another member has seen this member further on"),
+        "{halted}"
+    );
 }

@@ -7,8 +7,8 @@ use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use squall_raft::server::stores::{
-    DiscardSnapshots, FolderSnapshots, LogBatch, LogStore, MemLog, MemSnapshots, SharedSnapshots, SnapshotSink, SnapshotStore,
-    check_log_store, check_snapshot_store,
+    DiscardSnapshots, FolderSnapshots, LogBatch, LogStore, MemLog, MemSnapshots, SharedSnapshots,
+    SnapshotSink, SnapshotStore, check_log_store, check_snapshot_store,
 };
 use squall_raft::types::LogId;
 
@@ -31,8 +31,16 @@ fn a_shared_store_that_fails_does_not_harm_the_own_one() {
     for method in ["", "create", "write", "publish", "remove"] {
         let (mut own, shared) = (MemSnapshots::new(), Watched::<MemSnapshots>::default());
         shared.notes().fails = method;
-        assert_eq!(check_snapshot_store(|| Ok(SharedSnapshots::new(own.clone(), shared.clone()))), Ok(()), "{method}");
-        assert_eq!(shared.inner.clone().list().unwrap() == own.list().unwrap(), method.is_empty(), "{method}");
+        assert_eq!(
+            check_snapshot_store(|| Ok(SharedSnapshots::new(own.clone(), shared.clone()))),
+            Ok(()),
+            "{method}"
+        );
+        assert_eq!(
+            shared.inner.clone().list().unwrap() == own.list().unwrap(),
+            method.is_empty(),
+            "{method}"
+        );
     }
 }
 
@@ -47,7 +55,11 @@ struct BuggyLog {
 
 impl LogStore for BuggyLog {
     fn state(&mut self) -> io::Result<Option<Bytes>> {
-        Ok(self.content.0.clone().or_else(|| (self.bug == "empty bytes for no state").then(Bytes::new)))
+        Ok(self
+            .content
+            .0
+            .clone()
+            .or_else(|| (self.bug == "empty bytes for no state").then(Bytes::new)))
     }
 
     fn read(&mut self, Range { start, end }: Range<u64>, bytes_max: u64) -> io::Result<Vec<Bytes>> {
@@ -75,20 +87,31 @@ impl LogStore for BuggyLog {
         for (index, record) in batch.records() {
             match self.bug {
                 "truncated records stay and win" if records.contains_key(&index) => None,
-                "32 bits for an index" => records.insert(index & u64::from(u32::MAX), record.clone()),
-                "records of at most a MiB" => records.insert(index, record.slice(..record.len().min(1 << 20))),
+                "32 bits for an index" => {
+                    records.insert(index & u64::from(u32::MAX), record.clone())
+                }
+                "records of at most a MiB" => {
+                    records.insert(index, record.slice(..record.len().min(1 << 20)))
+                }
                 "a panic at a gap" if index > 1 << 32 => panic!("a gap"),
                 _ => records.insert(index, record.clone()),
             };
         }
-        let old = state.take().filter(|_| self.bug == "the tail of a longer state stays").unwrap_or_default();
-        *state = Some([batch.state(), old.get(batch.state().len()..).unwrap_or_default()].concat().into());
+        let old = state
+            .take()
+            .filter(|_| self.bug == "the tail of a longer state stays")
+            .unwrap_or_default();
+        *state = Some(
+            [batch.state(), old.get(batch.state().len()..).unwrap_or_default()].concat().into(),
+        );
         match self.bug {
             "truncated records stay and win" | "removals are put off, which is allowed" => {}
-            "a purge of one too many" => {
-                records.retain(|index, _| kept.contains(index) && (kept.start == 1 || *index > kept.start))
+            "a purge of one too many" => records.retain(|index, _| {
+                kept.contains(index) && (kept.start == 1 || *index > kept.start)
+            }),
+            "a truncation of one too many" if batch.records().next().is_none() => {
+                records.retain(|index, _| index + 1 < kept.end)
             }
-            "a truncation of one too many" if batch.records().next().is_none() => records.retain(|index, _| index + 1 < kept.end),
             _ => records.retain(|index, _| kept.contains(index)),
         }
         if self.bug != "no commit without records" || batch.records().next().is_some() {
@@ -112,14 +135,23 @@ fn the_check_catches_log_stores_with_bugs() {
         ("no limit of a read", Some("after many records")),
         ("no record beyond the limit", Some("after the first record")),
         ("the tail of a longer state stays", Some("after many records")),
-        ("truncated records stay and win", Some("after shorter records in the place of truncated ones")),
+        (
+            "truncated records stay and win",
+            Some("after shorter records in the place of truncated ones"),
+        ),
         ("a purge of one too many", Some("after a purge")),
         ("records of at most a MiB", Some("after long records")),
         ("32 bits for an index", Some("after records after a gap")),
         ("a panic at a gap", Some("writing records after a gap")),
     ] {
         let durable = Arc::<Mutex<Content>>::default();
-        let open = || Ok(BuggyLog { bug, content: durable.lock().unwrap().clone(), durable: Arc::clone(&durable) });
+        let open = || {
+            Ok(BuggyLog {
+                bug,
+                content: durable.lock().unwrap().clone(),
+                durable: Arc::clone(&durable),
+            })
+        };
         let error = check_log_store(open).err();
         assert_eq!(error.as_ref().map(|error| &*error.step), step, "{bug}: {error:?}");
     }
@@ -136,7 +168,9 @@ impl SnapshotStore for BuggySnapshots {
         match self.0 {
             "a draft is listed" => self.1.create(last)?.publish()?,
             "a draft destroys the published one" => self.1.remove(last)?,
-            "the first snapshot of an entry wins" if self.1.open(last, 0).is_ok() => return DiscardSnapshots.create(last),
+            "the first snapshot of an entry wins" if self.1.open(last, 0).is_ok() => {
+                return DiscardSnapshots.create(last);
+            }
             _ => {}
         }
         Ok(Box::new(BuggySink(self.0, self.1.create(last)?)))
@@ -153,7 +187,9 @@ impl SnapshotStore for BuggySnapshots {
     fn open(&mut self, last: LogId, offset: u64) -> io::Result<Box<dyn Read + Send>> {
         match self.0 {
             "the offset is ignored" => self.1.open(last, 0),
-            "a missing snapshot is empty" => Ok(self.1.open(last, offset).unwrap_or_else(|_| Box::new(io::empty()))),
+            "a missing snapshot is empty" => {
+                Ok(self.1.open(last, offset).unwrap_or_else(|_| Box::new(io::empty())))
+            }
             _ => self.1.open(last, offset),
         }
     }
@@ -195,8 +231,14 @@ fn the_check_catches_snapshot_stores_with_bugs() {
         ("the offset is ignored", Some("after the first snapshot")),
         ("names are sorted as text", Some("after an older snapshot")),
         ("nothing is removed", Some("after the removal of the newest snapshot")),
-        ("a draft destroys the published one", Some("during a cancelled snapshot of a published entry")),
-        ("the first snapshot of an entry wins", Some("after a shorter snapshot of a published entry")),
+        (
+            "a draft destroys the published one",
+            Some("during a cancelled snapshot of a published entry"),
+        ),
+        (
+            "the first snapshot of an entry wins",
+            Some("after a shorter snapshot of a published entry"),
+        ),
     ] {
         let store = BuggySnapshots(bug, MemSnapshots::new());
         let error = check_snapshot_store(|| Ok(store.clone())).err();

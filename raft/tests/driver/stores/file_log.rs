@@ -15,7 +15,11 @@ use squall_raft::{Config, Configuration, NodeId};
 use crate::kit::{CLUSTER, unused_path};
 
 fn config(me: u64, voters: u64) -> Config {
-    let mut config = Config::new(CLUSTER, NodeId(me), Configuration::of_voters((1..=voters).map(NodeId)).unwrap());
+    let mut config = Config::new(
+        CLUSTER,
+        NodeId(me),
+        Configuration::of_voters((1..=voters).map(NodeId)).unwrap(),
+    );
     config.timing = Ticks { election: 10, heartbeat: 1 }.timing();
     config.log.segment_bytes = 8 << 10;
     config.snapshots.trailing_entries = 0;
@@ -74,7 +78,10 @@ fn run(hosts: &mut [Host], mut holds: impl FnMut(&mut [Host]) -> bool) {
             return;
         }
         for message in messages {
-            if let Some(host) = hosts.iter_mut().find(|host| host.node.core().identity().0 == message.envelope.to.node) {
+            if let Some(host) = hosts
+                .iter_mut()
+                .find(|host| host.node.core().identity().0 == message.envelope.to.node)
+            {
                 let _ = host.node.step(Message::from_bytes(&message.to_bytes()).unwrap());
             }
         }
@@ -90,7 +97,8 @@ fn commit(hosts: &mut [Host], command: &'static str) {
 #[test]
 fn raw_nodes_restart_from_their_folders_alone() {
     let paths = [1, 2, 3].map(|me| unused_path(&format!("raw-{me}")));
-    let mut hosts: Vec<Host> = (1..).zip(&paths).map(|(me, path)| Host::start(path, config(me, 3))).collect();
+    let mut hosts: Vec<Host> =
+        (1..).zip(&paths).map(|(me, path)| Host::start(path, config(me, 3))).collect();
     commit(&mut hosts, "a");
     // The third node misses an entry that the others compact, so it needs a snapshot.
     commit(&mut hosts[..2], "b");
@@ -109,22 +117,38 @@ fn raw_nodes_restart_from_their_folders_alone() {
     commit(&mut hosts, "e");
     for (me, host) in (1..).zip(&hosts) {
         let start = host.log.initial_state().unwrap().0.unwrap();
-        assert_eq!((&host.state[..], start.config, start.boot.0), (&b"abcde"[..], config(me, 3), 3));
+        assert_eq!(
+            (&host.state[..], start.config, start.boot.0),
+            (&b"abcde"[..], config(me, 3), 3)
+        );
     }
 }
 
 fn entries(term: u64, indexes: std::ops::RangeInclusive<u64>) -> Vec<Entry> {
-    indexes.map(|index| Entry { id: LogId::new(term, index), payload: Payload::Command(vec![7; 3_000].into()) }).collect()
+    indexes
+        .map(|index| Entry {
+            id: LogId::new(term, index),
+            payload: Payload::Command(vec![7; 3_000].into()),
+        })
+        .collect()
 }
 
 fn snapshot() -> Snapshot {
-    Snapshot { last: LogId::new(1, 5), hash: 9, members: config(1, 1).membership, state: Bytes::from(vec![3; 1_500_000]) }
+    Snapshot {
+        last: LogId::new(1, 5),
+        hash: 9,
+        members: config(1, 1).membership,
+        state: Bytes::from(vec![3; 1_500_000]),
+    }
 }
 
 const VOTE: HardState = HardState { term: Term(2), vote: Some(NodeId(1)) };
 
 fn fill(storage: &mut dyn Storage) {
-    assert_eq!(RawNode::restart_from(storage, LogIndex(0), 1).unwrap_err().kind(), ErrorKind::NotFound);
+    assert_eq!(
+        RawNode::restart_from(storage, LogIndex(0), 1).unwrap_err().kind(),
+        ErrorKind::NotFound
+    );
     storage.save_batch(&RawNode::start(config(1, 1), 1).unwrap().ready().batch.unwrap()).unwrap();
     storage.save_state(VOTE).unwrap();
     storage.save_entries(&entries(1, 1..=4)).unwrap();
@@ -149,12 +173,19 @@ fn both_storages_answer_the_same_queries() {
         let (start, state) = storage.initial_state().unwrap();
         assert_eq!((start.map(|start| start.config), state), (Some(config(1, 1)), VOTE));
         assert_eq!((storage.first_index().unwrap().0, storage.last_index().unwrap().0), (5, 7));
-        let terms = [3, 4, 6, 7, 8].map(|index| storage.term(LogIndex(index)).unwrap().map(|term| term.0));
+        let terms =
+            [3, 4, 6, 7, 8].map(|index| storage.term(LogIndex(index)).unwrap().map(|term| term.0));
         assert_eq!(terms, [None, Some(1), Some(1), Some(2), None]);
-        assert_eq!(storage.entries(LogIndex(6), LogIndex(8)).unwrap(), Some([entries(1, 6..=6), entries(2, 7..=7)].concat()));
+        assert_eq!(
+            storage.entries(LogIndex(6), LogIndex(8)).unwrap(),
+            Some([entries(1, 6..=6), entries(2, 7..=7)].concat())
+        );
         assert_eq!(storage.entries(LogIndex(4), LogIndex(6)).unwrap(), None);
         assert!(storage.snapshot().unwrap() == Some(snapshot()));
-        assert_eq!(RawNode::restart_from(storage, LogIndex(0), 2).unwrap().core().log().last(), LogId::new(2, 7));
+        assert_eq!(
+            RawNode::restart_from(storage, LogIndex(0), 2).unwrap().core().log().last(),
+            LogId::new(2, 7)
+        );
     }
     file.close().unwrap();
     assert!(file.last_index().is_err() && file.save_state(VOTE).is_err());
@@ -165,10 +196,18 @@ fn changes_that_do_not_follow_are_refused_and_lose_nothing() {
     let path = filled("refused");
     let fresh = RawNode::start(config(1, 1), 1).unwrap().ready().batch.unwrap();
     let open = || FileLog::open(&path).unwrap();
-    let refusal = |change: &dyn Fn(&mut FileLog) -> std::io::Result<()>| change(&mut open()).unwrap_err().to_string();
-    assert!(refusal(&|log| log.save_entries(&entries(2, 9..=9))).contains("expected one that follows"));
-    assert!(refusal(&|log| log.save_entries(&entries(1, 8..=8))).contains("expected one that follows"));
-    assert!(refusal(&|log| log.compact(LogId::new(1, 6))).contains("found no snapshot that covers"));
+    let refusal = |change: &dyn Fn(&mut FileLog) -> std::io::Result<()>| {
+        change(&mut open()).unwrap_err().to_string()
+    };
+    assert!(
+        refusal(&|log| log.save_entries(&entries(2, 9..=9))).contains("expected one that follows")
+    );
+    assert!(
+        refusal(&|log| log.save_entries(&entries(1, 8..=8))).contains("expected one that follows")
+    );
+    assert!(
+        refusal(&|log| log.compact(LogId::new(1, 6))).contains("found no snapshot that covers")
+    );
     assert!(refusal(&|log| log.save_batch(&fresh)).contains("needs `RawNode::restart_from`"));
     let log = open();
     assert_eq!((log.first_index().unwrap().0, log.last_index().unwrap().0), (5, 7));
@@ -188,9 +227,14 @@ fn a_folder_with_a_lost_or_damaged_file_never_looks_fresh() {
     ] {
         let path = filled("harmed");
         let files = fs::read_dir(path.join("log")).unwrap().map(Result::unwrap);
-        files.filter(|file| file.file_name().to_string_lossy().starts_with(name)).for_each(|file| harm(&file.path()));
+        files
+            .filter(|file| file.file_name().to_string_lossy().starts_with(name))
+            .for_each(|file| harm(&file.path()));
         let fresh = RawNode::start(config(1, 1), 1).unwrap().ready().batch.unwrap();
-        let error = FileLog::open(&path).and_then(|mut log| log.save_batch(&fresh)).unwrap_err().to_string();
+        let error = FileLog::open(&path)
+            .and_then(|mut log| log.save_batch(&fresh))
+            .unwrap_err()
+            .to_string();
         assert!(error.contains(expected), "{error}");
     }
 }

@@ -1,4 +1,5 @@
-//! One server on a log store: its cache, stores that fail, and stores and folders that do not belong together.
+//! One server on a log store: its cache, stores that fail, and stores and folders that do not
+//! belong together.
 
 use std::io;
 use std::ops::Range;
@@ -57,7 +58,9 @@ async fn term_and_vote_outlive_a_restart() {
 
 #[tokio::test]
 async fn a_write_that_fails_or_panics_halts_the_node_with_the_cause_and_is_not_acknowledged() {
-    for (fails, panics, cause) in [("write", "", "no luck in write"), ("", "write", "it panicked: a bug in write")] {
+    for (fails, panics, cause) in
+        [("write", "", "no luck in write"), ("", "write", "it panicked: a bug in write")]
+    {
         let member = Member::single().with_log();
         let server = member.start().await;
         write(&member.client(), 0..5).await;
@@ -93,7 +96,10 @@ async fn wrong_records_halt_the_node_with_their_index() {
     let member = used().await;
     let garbles: [(Garble, &str); 3] = [
         (|records| records.clear(), "found no record at index 1,"),
-        (|records| drop(records.remove(2)), "found the record of index 4, expected that of index 3"),
+        (
+            |records| drop(records.remove(2)),
+            "found the record of index 4, expected that of index 3",
+        ),
         (|records| records[3].truncate(500), "found a damaged record at index 4,"),
     ];
     for (garble, cause) in garbles {
@@ -109,7 +115,10 @@ async fn a_store_of_another_cluster_or_node_is_refused() {
     let mut other = member.clone();
     other.raft.cluster = ClusterId(8);
     let halted = other.refusal().await;
-    assert!(halted.to_string().ends_with("the log store: found a log of cluster 7, expected cluster 8"), "{halted}");
+    assert!(
+        halted.to_string().ends_with("the log store: found a log of cluster 7, expected cluster 8"),
+        "{halted}"
+    );
 
     let mut other = Member { disk: MemDisk::new(), ..member.clone() };
     other.raft.me.node = NodeId(2);
@@ -123,7 +132,10 @@ async fn a_store_of_another_cluster_or_node_is_refused() {
 async fn a_lost_store_or_folder_is_refused() {
     let member = used().await;
     let halted = member.clone().with_log().refusal().await;
-    assert!(halted.to_string().contains("the log is missing: found an empty log store"), "although it may initialize: {halted}");
+    assert!(
+        halted.to_string().contains("the log is missing: found an empty log store"),
+        "although it may initialize: {halted}"
+    );
 
     let halted = Member { disk: MemDisk::new(), ..member.clone() }.refusal().await;
     assert_eq!(halted.reason, "the folder does not belong to the log store");
@@ -138,12 +150,20 @@ async fn a_lost_store_or_folder_is_refused() {
 async fn a_folder_cannot_change_between_the_built_in_log_and_a_store() {
     let built_in = Member::single();
     built_in.fill(0..5).await;
-    assert_eq!(built_in.clone().with_log().refusal().await.reason, "the folder was used with the built-in log");
+    assert_eq!(
+        built_in.clone().with_log().refusal().await.reason,
+        "the folder was used with the built-in log"
+    );
     is_intact(&built_in).await;
 
     let member = used().await;
     let halted = Member { log: None, ..member.clone() }.refusal().await;
-    assert!(halted.to_string().ends_with("this folder was used with a log store, so start the node with that store"), "{halted}");
+    assert!(
+        halted
+            .to_string()
+            .ends_with("this folder was used with a log store, so start the node with that store"),
+        "{halted}"
+    );
     is_intact(&member).await;
 }
 
@@ -152,7 +172,8 @@ async fn a_real_folder_keeps_the_snapshots_of_a_log_store() {
     let (member, path) = (Member::single().with_log(), unused_path("beside_a_log_store"));
     for keys in [0..5, 5..10] {
         let Folder { boot, files } = Folder::open(&path).unwrap();
-        let server = member.start_in(Native::new(files).with_log_store(member.log().clone()), boot).await;
+        let server =
+            member.start_in(Native::new(files).with_log_store(member.log().clone()), boot).await;
         write(&member.client(), keys.clone()).await;
         has(&server, 0..keys.end).await;
         snapshot(&server).await;
@@ -190,8 +211,14 @@ impl LogStore for Slow {
 #[tokio::test]
 async fn the_next_start_waits_until_the_store_of_a_dropped_server_is_closed() {
     let (member, mut log) = (Member::single(), MemLog::new());
-    let ((begun, writes), (open, closed), (orders, order)) = (tokio::sync::oneshot::channel(), mpsc::channel(), mpsc::channel());
-    let env = member.env().with_log_store(Slow { log: log.clone(), begun: Some(begun), _open: open, order });
+    let ((begun, writes), (open, closed), (orders, order)) =
+        (tokio::sync::oneshot::channel(), mpsc::channel(), mpsc::channel());
+    let env = member.env().with_log_store(Slow {
+        log: log.clone(),
+        begun: Some(begun),
+        _open: open,
+        order,
+    });
     let server = member.start_in(env, member.disk.next_boot()).await;
     writes.await.unwrap();
     drop(server);

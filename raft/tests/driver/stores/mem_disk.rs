@@ -14,10 +14,18 @@ fn op() -> impl Strategy<Value = DiskOp> {
     let bytes = prop::collection::vec(0..2_u8, 0..6).prop_map(Bytes::from);
     prop_oneof![
         file().prop_map(|file| DiskOp::Create { file }),
-        (file(), 0..20_u64, bytes).prop_map(|(file, offset, bytes)| DiskOp::Write { file, offset, bytes }),
+        (file(), 0..20_u64, bytes).prop_map(|(file, offset, bytes)| DiskOp::Write {
+            file,
+            offset,
+            bytes
+        }),
         (file(), 0..30_u64).prop_map(|(file, len)| DiskOp::Allocate { file, len }),
         (file(), 0..30_u64).prop_map(|(file, len)| DiskOp::Truncate { file, len }),
-        (file(), 0..20_u64, 0..40_u64).prop_map(|(file, offset, len)| DiskOp::Read { file, offset, len }),
+        (file(), 0..20_u64, 0..40_u64).prop_map(|(file, offset, len)| DiskOp::Read {
+            file,
+            offset,
+            len
+        }),
         (file(), file()).prop_map(|(from, to)| DiskOp::Rename { from, to }),
         file().prop_map(|file| DiskOp::Remove { file }),
         Just(DiskOp::List),
@@ -29,7 +37,8 @@ proptest! {
 
     #[test]
     fn a_folder_in_memory_answers_as_a_real_one(ops in prop::collection::vec(op(), 300)) {
-        let (mut real, mut memory) = (Folder::open(&unused_path("twin")).unwrap().files, MemDisk::new());
+        let (mut real, mut memory) =
+            (Folder::open(&unused_path("twin")).unwrap().files, MemDisk::new());
         for op in ops {
             prop_assert_eq!(memory.execute(&op), real.execute(&op), "{:?}", op);
         }
@@ -42,7 +51,12 @@ fn clones_share_files_and_boots_and_reserved_space_takes_no_memory() {
     assert_eq!([disk.next_boot().0, disk.clone().next_boot().0], [1, 2]);
     disk.clone().execute(&DiskOp::Create { file: file.clone() }).unwrap();
     disk.execute(&DiskOp::Allocate { file: file.clone(), len: 1 << 40 }).unwrap();
-    disk.execute(&DiskOp::Write { file: file.clone(), offset: 1 << 30, bytes: vec![0; 512].into() }).unwrap();
+    disk.execute(&DiskOp::Write {
+        file: file.clone(),
+        offset: 1 << 30,
+        bytes: vec![0; 512].into(),
+    })
+    .unwrap();
     assert_eq!(disk.used_bytes(), 0);
     let far = DiskOp::Write { file: file.clone(), offset: u64::MAX - 1, bytes: vec![1].into() };
     assert_eq!(disk.execute(&far), Err(DiskError::NoSpace));

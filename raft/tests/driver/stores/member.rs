@@ -30,7 +30,8 @@ pub struct Member {
 }
 
 impl Member {
-    /// Voters with the built-in log in memory. They take snapshots only on request, and then purge all that they may.
+    /// Voters with the built-in log in memory. They take snapshots only on request, and then purge
+    /// all that they may.
     pub fn voters<const N: usize>() -> [Self; N] {
         let addresses = addresses::<N>();
         std::array::from_fn(|at| {
@@ -80,7 +81,8 @@ impl Member {
         Setup::of(self.raft.clone(), self.peers.clone()).start_in(env, boot).await
     }
 
-    /// Starts a server that must halt, and checks that it leaves the folder and the log store alone.
+    /// Starts a server that must halt, and checks that it leaves the folder and the log store
+    /// alone.
     pub async fn refusal(&self) -> Halted {
         let content = || (self.files(), self.log.clone().map(|log| log.count("write")));
         let before = content();
@@ -90,7 +92,9 @@ impl Member {
     }
 
     pub fn files(&self) -> Vec<String> {
-        let Ok(DiskReply::Files(files)) = self.disk.clone().execute(&DiskOp::List) else { panic!("a listing") };
+        let Ok(DiskReply::Files(files)) = self.disk.clone().execute(&DiskOp::List) else {
+            panic!("a listing")
+        };
         files.iter().map(|(file, _)| file.to_string()).collect()
     }
 
@@ -151,5 +155,7 @@ pub async fn snapshot(server: &Running) {
 
 /// The last purged index and the last index of a server's log; zeros while it starts.
 pub fn span(server: &Running) -> (u64, u64) {
-    server.look(|node| node.core().map(|core| (core.log().head().index.0, core.log().last().index.0))).unwrap_or_default()
+    server
+        .look(|node| node.core().map(|core| (core.log().head().index.0, core.log().last().index.0)))
+        .unwrap_or_default()
 }

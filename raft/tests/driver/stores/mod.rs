@@ -1,4 +1,5 @@
-//! Other places than a real folder for a node's data: real servers on them, their contracts, and stores that fail.
+//! Other places than a real folder for a node's data: real servers on them, their contracts, and
+//! stores that fail.
 
 mod cluster;
 mod contracts;

@@ -1,4 +1,5 @@
-//! Servers on snapshot stores: retention, damage, stores that fail or belong to others, and a shared one.
+//! Servers on snapshot stores: retention, damage, stores that fail or belong to others, and a
+//! shared one.
 
 use std::io::{self, Read as _, Write as _};
 
@@ -48,7 +49,8 @@ async fn change_members(servers: &[&Running], change: Change, shows: impl FnMut(
 
 /// Returns whether a server knows of a voter, and of no change in flight.
 fn votes(server: &Running, voter: u64) -> bool {
-    let is_settled = |members: &Configuration| members.is_voter(NodeId(voter)) && !members.is_joint();
+    let is_settled =
+        |members: &Configuration| members.is_voter(NodeId(voter)) && !members.is_joint();
     server.look(|node| node.core().is_some_and(|core| is_settled(core.membership())))
 }
 
@@ -87,12 +89,21 @@ async fn checksums_are_verified_when_a_snapshot_is_opened() {
     let store = &mut member.snapshots().inner.clone();
     let (last, len) = store.list().unwrap()[0];
     let (header, mut bytes) = open_snapshot(store, last).unwrap();
-    assert_eq!((header.cluster, header.last, io::copy(&mut bytes, &mut io::sink()).unwrap()), (CLUSTER, last, len));
+    assert_eq!(
+        (header.cluster, header.last, io::copy(&mut bytes, &mut io::sink()).unwrap()),
+        (CLUSTER, last, len)
+    );
 
     let flip = |bytes: &mut Vec<u8>| bytes[3_000] ^= 1;
     change(store, last, flip);
-    assert_eq!(open_snapshot(store, last).err().map(|error| error.kind()), Some(io::ErrorKind::InvalidData));
-    assert_eq!(halt_of(member.start().await).await.reason, "the head of the log was purged, and no whole snapshot covers it");
+    assert_eq!(
+        open_snapshot(store, last).err().map(|error| error.kind()),
+        Some(io::ErrorKind::InvalidData)
+    );
+    assert_eq!(
+        halt_of(member.start().await).await.reason,
+        "the head of the log was purged, and no whole snapshot covers it"
+    );
 
     change(store, last, flip);
     has(&member.start().await, 0..5).await;
@@ -107,8 +118,16 @@ async fn a_store_that_fails_costs_only_the_snapshot() {
     write(&member.client(), 0..5).await;
     for method in ["create", "write", "publish"] {
         member.snapshots().notes().fails = method;
-        assert_eq!(server.call(Request::Snapshot).await, Reply::Refused(Refused::NoSnapshot), "{method}");
-        assert_eq!((lasts(&member.snapshots().inner), span(&server).0), (Vec::new(), 0), "{method}");
+        assert_eq!(
+            server.call(Request::Snapshot).await,
+            Reply::Refused(Refused::NoSnapshot),
+            "{method}"
+        );
+        assert_eq!(
+            (lasts(&member.snapshots().inner), span(&server).0),
+            (Vec::new(), 0),
+            "{method}"
+        );
     }
     assert_eq!(member.snapshots().count("cancel"), 1, "after the write");
     member.snapshots().notes().fails = "";
@@ -124,7 +143,10 @@ async fn a_store_that_panics_or_cannot_be_listed_halts_the_node_with_the_cause()
     member.snapshots().notes().panics = "publish";
     assert_eq!(server.call(Request::Snapshot).await, Reply::Unknown);
     let halted = halt_of(server).await.to_string();
-    assert_eq!(halted, "node 1 has halted: the snapshot store cannot be used: it panicked: a bug in publish");
+    assert_eq!(
+        halted,
+        "node 1 has halted: the snapshot store cannot be used: it panicked: a bug in publish"
+    );
 
     member.snapshots().notes().fails = "list";
     assert_eq!(member.refusal().await.store.as_deref(), Some("no luck in list"));
@@ -145,7 +167,10 @@ async fn snapshots_of_another_cluster_or_in_the_folder_are_refused_and_kept() {
 
     save(&other, other.start().await, 10).await;
     let halted = other.clone().with_snapshots().refusal().await;
-    assert!(halted.to_string().contains("expected no snapshot beside a snapshot store"), "{halted}");
+    assert!(
+        halted.to_string().contains("expected no snapshot beside a snapshot store"),
+        "{halted}"
+    );
     has(&other.start().await, 0..15).await;
 }
 
@@ -165,7 +190,8 @@ async fn a_new_node_restores_from_a_shared_store_without_the_leader() {
         let [mut leader, mut new] = Member::voters().map(with_stores);
         leader.raft.membership = Configuration::of_voters([NodeId(1)]).unwrap();
         new.raft.membership = leader.raft.membership.clone();
-        let (shared, of_leader, of_new) = (MemSnapshots::new(), MemSnapshots::new(), MemSnapshots::new());
+        let (shared, of_leader, of_new) =
+            (MemSnapshots::new(), MemSnapshots::new(), MemSnapshots::new());
         let store = |own: &MemSnapshots| SharedSnapshots::new(own.clone(), shared.clone());
         save(&leader, start_on(&leader, store(&of_leader)).await, 0).await;
         let last = lasts(&shared)[0];
@@ -173,7 +199,8 @@ async fn a_new_node_restores_from_a_shared_store_without_the_leader() {
         shared.clone().create(LogId::new(99, 99)).unwrap().publish().unwrap();
 
         let joiner = start_on(&new, store(&of_new)).await;
-        until("the state of the snapshot", || joiner.look(|node| node.applied()) == last.index).await;
+        until("the state of the snapshot", || joiner.look(|node| node.applied()) == last.index)
+            .await;
         assert_eq!(lasts(&of_new), [last]);
 
         let server = start_on(&leader, store(&of_leader)).await;
@@ -188,7 +215,11 @@ async fn a_new_node_restores_from_a_shared_store_without_the_leader() {
         let (own, before) = (MemSnapshots::new(), lasts(&shared));
         let _server = start_on(&stranger, store(&own)).await;
         write(&stranger.client(), 0..1).await;
-        assert_eq!((lasts(&own), lasts(&shared)), (Vec::new(), before), "another cluster takes nothing");
+        assert_eq!(
+            (lasts(&own), lasts(&shared)),
+            (Vec::new(), before),
+            "another cluster takes nothing"
+        );
     }
 }
 
@@ -201,22 +232,31 @@ fn a_folder_loses_its_unfinished_snapshots_and_no_other_files() {
     assert_eq!(lasts(&FolderSnapshots::new(&path).unwrap()), []);
     assert_eq!(std::fs::read_dir(&path).unwrap().count(), 1);
     assert!(sink.publish().unwrap_err().to_string().contains("cannot be renamed"));
-    assert!(FolderSnapshots::new(path.join("notes-1")).unwrap_err().to_string().contains("notes-1: cannot be made"));
+    assert!(
+        FolderSnapshots::new(path.join("notes-1"))
+            .unwrap_err()
+            .to_string()
+            .contains("notes-1: cannot be made")
+    );
 }
 
 #[tokio::test]
 async fn a_renewed_member_starts_from_a_shared_snapshot_of_its_earlier_incarnation() {
     let members: [Member; 3] = Member::voters().map(Member::with_log);
     let shared = MemSnapshots::new();
-    let start = async |member: &Member| start_on(member, SharedSnapshots::new(MemSnapshots::new(), shared.clone())).await;
-    let [first, second, third] = [start(&members[0]).await, start(&members[1]).await, start(&members[2]).await];
+    let start = async |member: &Member| {
+        start_on(member, SharedSnapshots::new(MemSnapshots::new(), shared.clone())).await
+    };
+    let [first, second, third] =
+        [start(&members[0]).await, start(&members[1]).await, start(&members[2]).await];
     let client = members[0].client();
     write(&client, 0..5).await;
     has(&third, 0..5).await;
     snapshot(&third).await;
     drop(third);
 
-    let incarnation = || first.look(|node| node.core().unwrap().membership().incarnation(NodeId(3)));
+    let incarnation =
+        || first.look(|node| node.core().unwrap().membership().incarnation(NodeId(3)));
     let members_before = first.look(|node| node.core().unwrap().membership().clone());
     let renewal = Change::default().renewed(NodeId(3)).only_if(members_before);
     change_members(&[&first, &second], renewal, || incarnation().0 > 0).await;
@@ -226,7 +266,10 @@ async fn a_renewed_member_starts_from_a_shared_snapshot_of_its_earlier_incarnati
     write(&client, 5..10).await;
     has(&third, 0..10).await;
     assert_eq!(span(&third).0, lasts(&shared)[0].index.0, "no other member has a snapshot");
-    change_members(&[&first, &second, &third], Change::default().voter(NodeId(3)), || votes(&third, 3)).await;
+    change_members(&[&first, &second, &third], Change::default().voter(NodeId(3)), || {
+        votes(&third, 3)
+    })
+    .await;
     drop(second);
     write(&client, 10..11).await;
 }

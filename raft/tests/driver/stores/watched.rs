@@ -5,7 +5,9 @@ use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use bytes::Bytes;
-use squall_raft::server::stores::{LogBatch, LogStore, MemLog, MemSnapshots, SnapshotSink, SnapshotStore};
+use squall_raft::server::stores::{
+    LogBatch, LogStore, MemLog, MemSnapshots, SnapshotSink, SnapshotStore,
+};
 use squall_raft::types::LogId;
 
 /// A store that notes its calls, and fails on demand.
@@ -44,7 +46,11 @@ impl<S> Watched<S> {
         self.notes().calls.push(method);
         let panics = self.notes().panics == method;
         assert!(!panics, "a bug in {method}");
-        if self.notes().fails == method { Err(io::Error::other(format!("no luck in {method}"))) } else { Ok(()) }
+        if self.notes().fails == method {
+            Err(io::Error::other(format!("no luck in {method}")))
+        } else {
+            Ok(())
+        }
     }
 }
 
@@ -57,7 +63,10 @@ impl LogStore for Watched<MemLog> {
     fn read(&mut self, indexes: Range<u64>, bytes_max: u64) -> io::Result<Vec<Bytes>> {
         self.call("read")?;
         let kept = self.notes().kept.clone();
-        assert!(kept.start <= indexes.start && indexes.start < indexes.end && indexes.end <= kept.end, "{indexes:?} of {kept:?}");
+        assert!(
+            kept.start <= indexes.start && indexes.start < indexes.end && indexes.end <= kept.end,
+            "{indexes:?} of {kept:?}"
+        );
         let mut records = self.inner.read(indexes, bytes_max)?;
         self.notes().garbles.into_iter().for_each(|garble| garble(&mut records));
         Ok(records)
@@ -67,7 +76,10 @@ impl LogStore for Watched<MemLog> {
         self.call("write")?;
         let before = self.notes().kept.clone();
         // A store without transactions relies on this.
-        assert!(batch.records().next().is_none_or(|(first, _)| first == before.end), "{batch:?} behind {before:?}");
+        assert!(
+            batch.records().next().is_none_or(|(first, _)| first == before.end),
+            "{batch:?} behind {before:?}"
+        );
         self.inner.write(batch)?;
         let notes = &mut *self.notes();
         notes.truncations += u32::from(batch.kept().end < before.end);

@@ -1,8 +1,9 @@
 //! Machines that use only `compat::ready`, and a network between them. One seed determines a run.
 //!
-//! The network loses, repeats and reorders messages. Some disks sync at once, others in the background, and a crash loses
-//! unsynced writes. The checks run all the time: all machines apply the same entries in the same order, restore states that others
-//! had, and answer reads that miss nothing.
+//! The network loses, repeats and reorders messages. Some disks sync at once, others in the
+//! background, and a crash loses unsynced writes. The checks run all the time: all machines apply
+//! the same entries in the same order, restore states that others had, and answer reads that miss
+//! nothing.
 //! Not here: one machine (`machine`).
 
 use bytes::Bytes;
@@ -26,7 +27,8 @@ pub struct Random(u64);
 
 impl Random {
     pub fn below(&mut self, n: u64) -> u64 {
-        self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        self.0 =
+            self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         (self.0 >> 33) % n
     }
 
@@ -92,7 +94,8 @@ fn config(at: usize, seed: u64) -> Config {
 impl Cluster {
     pub fn new(seed: u64) -> Self {
         let machine = |at| {
-            let node = RawNode::start(config(at, seed), seed * 10 + at as u64).expect("the settings are valid");
+            let node = RawNode::start(config(at, seed), seed * 10 + at as u64)
+                .expect("the settings are valid");
             let number = seed + at as u64;
             Machine::new(node, !number.is_multiple_of(3), number.is_multiple_of(2))
         };
@@ -146,7 +149,8 @@ impl Cluster {
             self.crash(at);
             return;
         }
-        let (proposes, reads, campaigns) = (self.random.one_in(3), self.random.one_in(6), self.random.one_in(200));
+        let (proposes, reads, campaigns) =
+            (self.random.one_in(3), self.random.one_in(6), self.random.one_in(200));
         let compacts = self.random.one_in(40);
         let Machine { node, reads: in_flight, state, .. } = &mut self.machines[at];
         let node = node.as_mut().expect("it runs");
@@ -170,11 +174,14 @@ impl Cluster {
 
     fn carry_out(&mut self, at: usize) {
         self.write_some(at);
-        while let Some(mut ready) = self.machines[at].node.as_mut().filter(|node| node.has_ready()).map(RawNode::ready) {
+        while let Some(mut ready) =
+            self.machines[at].node.as_mut().filter(|node| node.has_ready()).map(RawNode::ready)
+        {
             self.network.append(&mut ready.messages);
             self.check_reads(at, &mut ready);
             self.apply(at, &ready.committed_entries);
-            self.seen.elections += u64::from(ready.soft_state.is_some_and(|state| state.role == RoleKind::Leader));
+            self.seen.elections +=
+                u64::from(ready.soft_state.is_some_and(|state| state.role == RoleKind::Leader));
             if self.machines[at].syncs_at_once {
                 ready.batch.iter().for_each(|batch| self.save(at, batch));
                 self.machines[at].node.as_mut().expect("it runs").advance(ready);
@@ -210,16 +217,26 @@ impl Cluster {
         if self.machines[at].save(batch) {
             let state = self.machines[at].state;
             let index = usize::try_from(state.applied).expect("few");
-            assert_eq!(state, self.agreed[index - 1].1, "machine {at} restores a state that others had");
+            assert_eq!(
+                state,
+                self.agreed[index - 1].1,
+                "machine {at} restores a state that others had"
+            );
             self.seen.restored[usize::from(batch.snapshot().is_none())] += 1;
         }
     }
 
-    /// A confirmed read must cover everything that any machine had applied when the read was requested.
+    /// A confirmed read must cover everything that any machine had applied when the read was
+    /// requested.
     fn check_reads(&mut self, at: usize, ready: &mut Ready) {
         for read in ready.read_states.drain(..) {
-            let must_see = self.machines[at].reads.remove(&read.context).expect("each read is confirmed once");
-            assert!(read.index.0 >= must_see, "a read at {} misses what was applied up to {must_see}", read.index);
+            let must_see =
+                self.machines[at].reads.remove(&read.context).expect("each read is confirmed once");
+            assert!(
+                read.index.0 >= must_see,
+                "a read at {} misses what was applied up to {must_see}",
+                read.index
+            );
             self.seen.reads += 1;
         }
         for (context, why) in ready.dropped_reads.drain(..) {
@@ -232,10 +249,18 @@ impl Cluster {
     fn apply(&mut self, at: usize, committed: &[Entry]) {
         let Machine { state, disk, .. } = &mut self.machines[at];
         for entry in committed {
-            assert_eq!(disk.term(entry.id.index), Some(entry.id.term), "it is durable here as well");
+            assert_eq!(
+                disk.term(entry.id.index),
+                Some(entry.id.term),
+                "it is durable here as well"
+            );
             state.apply(entry);
             match self.agreed.get(usize::try_from(entry.id.index.prev().0).expect("few")) {
-                Some(agreed) => assert_eq!((entry, *state), (&agreed.0, agreed.1), "machine {at} applies something else"),
+                Some(agreed) => assert_eq!(
+                    (entry, *state),
+                    (&agreed.0, agreed.1),
+                    "machine {at} applies something else"
+                ),
                 None => self.agreed.push((entry.clone(), *state)),
             }
             self.seen.applied += 1;
@@ -246,7 +271,8 @@ impl Cluster {
         let kept = self.random.at(3);
         let machine = &mut self.machines[at];
         machine.node = None;
-        // Some of the unreported batches may have reached the disk all the same, without the state machine.
+        // Some of the unreported batches may have reached the disk all the same, without the state
+        // machine.
         let kept = kept.min(machine.writing.len());
         machine.writing.drain(..kept).for_each(|batch| machine.disk.save(&batch));
         self.seen.lost_batches += machine.writing.len() as u64;
@@ -272,7 +298,10 @@ impl Cluster {
             assert_eq!(*node.core().membership(), machine.members_on_disk(&first_members()));
         }
         // A machine that crashed before its first sync has sent nothing, so it may start afresh.
-        machine.node = Some(node.or_else(|_| RawNode::start(config(at, self.seed), entropy)).expect("valid settings"));
+        machine.node = Some(
+            node.or_else(|_| RawNode::start(config(at, self.seed), entropy))
+                .expect("valid settings"),
+        );
     }
 
     fn deliver(&mut self) {
@@ -292,7 +321,8 @@ impl Cluster {
         }
     }
 
-    /// Asks the leader for these voters and no learners. Returns the request if the leader accepts it.
+    /// Asks the leader for these voters and no learners. Returns the request if the leader accepts
+    /// it.
     pub fn change_to(&mut self, voters: &[u64]) -> Option<RequestId> {
         let at = self.leader()?;
         let Machine { node, requests, .. } = &mut self.machines[at];
@@ -300,7 +330,8 @@ impl Cluster {
         let members = node.core().membership();
         let gone = members.members().into_iter().filter(|node| !voters.contains(&node.0));
         let change = gone.fold(Change::default(), Change::without);
-        let new = voters.iter().copied().map(NodeId).filter(|node| !members.voters().contains(node));
+        let new =
+            voters.iter().copied().map(NodeId).filter(|node| !members.voters().contains(node));
         let request = node.change(new.fold(change, Change::voter)).ok()?;
         requests.insert(request);
         Some(request)

@@ -18,9 +18,15 @@ pub struct State {
 
 impl State {
     pub fn apply(&mut self, entry: &Entry) {
-        assert_eq!(entry.id.index, LogIndex(self.applied + 1), "each entry is handed out once, in order");
+        assert_eq!(
+            entry.id.index,
+            LogIndex(self.applied + 1),
+            "each entry is handed out once, in order"
+        );
         self.applied += 1;
-        self.digest = (self.digest ^ entry.payload.digest() ^ entry.id.term.0).wrapping_mul(0x100_0000_01b3).rotate_left(7);
+        self.digest = (self.digest ^ entry.payload.digest() ^ entry.id.term.0)
+            .wrapping_mul(0x100_0000_01b3)
+            .rotate_left(7);
     }
 
     /// Long enough for several messages.
@@ -69,7 +75,8 @@ impl Machine {
         }
     }
 
-    /// Persists a batch, and restores the state machine if the batch says so. Returns whether it did.
+    /// Persists a batch, and restores the state machine if the batch says so. Returns whether it
+    /// did.
     pub fn save(&mut self, batch: &Batch) -> bool {
         self.disk.save(batch);
         if let Some(snapshot) = batch.restore() {
@@ -79,15 +86,24 @@ impl Machine {
         batch.restore().is_some()
     }
 
-    /// The members by the disk alone: those of the last entry that names any, of the snapshot, or of the start.
+    /// The members by the disk alone: those of the last entry that names any, of the snapshot, or
+    /// of the start.
     pub fn members_on_disk(&self, first: &Configuration) -> Configuration {
-        let log = self.disk.entries(self.disk.first_index(), self.disk.last_index().next()).expect("a log without holes");
+        let log = self
+            .disk
+            .entries(self.disk.first_index(), self.disk.last_index().next())
+            .expect("a log without holes");
         let named = log.iter().rev().find_map(|entry| match &entry.payload {
             Payload::Configuration(members) => Some((entry.id.index, (**members).clone())),
             _ => None,
         });
-        let saved = self.disk.snapshot().map(|snapshot| (snapshot.last.index, snapshot.members.clone()));
-        named.into_iter().chain(saved).max_by_key(|(index, _)| *index).map_or_else(|| first.clone(), |(_, members)| members)
+        let saved =
+            self.disk.snapshot().map(|snapshot| (snapshot.last.index, snapshot.members.clone()));
+        named
+            .into_iter()
+            .chain(saved)
+            .max_by_key(|(index, _)| *index)
+            .map_or_else(|| first.clone(), |(_, members)| members)
     }
 
     pub fn leads(&self) -> bool {

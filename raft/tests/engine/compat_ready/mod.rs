@@ -1,8 +1,10 @@
-//! Machines that use only `compat::ready`, under random faults. They must apply the same entries, keep them, and miss nothing that
-//! a read had to see. Meanwhile operators change the members, and everybody compacts its log.
+//! Machines that use only `compat::ready`, under random faults. They must apply the same entries,
+//! keep them, and miss nothing that a read had to see. Meanwhile operators change the members, and
+//! everybody compacts its log.
 //!
-//! Not here: the machines and the faults (`cluster`), orders that must succeed (`operators`), input that must be refused
-//! (`refusals`); the simulator (`squall-sim`), which runs the core under many more faults.
+//! Not here: the machines and the faults (`cluster`), orders that must succeed (`operators`), input
+//! that must be refused (`refusals`); the simulator (`squall-sim`), which runs the core under many
+//! more faults.
 
 mod cluster;
 mod machine;
@@ -46,9 +48,16 @@ fn run(seed: u64) -> Seen {
     let before = cluster.agreed.len();
     cluster.calm = true;
     cluster.pass(300);
-    assert!(cluster.agreed.len() > before + 20, "seed {seed}: a healed cluster goes on: {:?}", cluster.seen);
+    assert!(
+        cluster.agreed.len() > before + 20,
+        "seed {seed}: a healed cluster goes on: {:?}",
+        cluster.seen
+    );
     assert!(cluster.is_settled(), "seed {seed}: it has one leader and all follow");
-    assert!(cluster.machines.iter().all(|machine| machine.requests.is_empty()), "seed {seed}: each request has its outcome");
+    assert!(
+        cluster.machines.iter().all(|machine| machine.requests.is_empty()),
+        "seed {seed}: each request has its outcome"
+    );
     let commands = cluster.agreed.iter().filter_map(|(entry, _)| match &entry.payload {
         Payload::Command(bytes) => Some(bytes),
         _ => None,
@@ -93,7 +102,10 @@ fn what_is_applied_agrees_and_survives() {
     }
     assert!(all.crashes > 100 && all.lost_batches > 20 && all.elections > 100, "{all:?}");
     assert!(all.reads > 1_000 && all.dropped_reads > 0 && all.applied > 10_000, "{all:?}");
-    assert!(all.snapshots > 1_000 && all.restored.iter().all(|count| *count > 100) && all.ahead > 5, "{all:?}");
+    assert!(
+        all.snapshots > 1_000 && all.restored.iter().all(|count| *count > 100) && all.ahead > 5,
+        "{all:?}"
+    );
     assert!(all.changes > 200 && all.handovers > 100 && all.in_vain > 20, "{all:?}");
 }
 

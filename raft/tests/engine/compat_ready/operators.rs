@@ -10,11 +10,17 @@ use super::machine::Machine;
 
 const SEEDS: u64 = 20;
 
-/// Repeats a change until the group has these voters. Returns whether an outcome named the entry: a leader may be lost before it
-/// can tell.
+/// Repeats a change until the group has these voters. Returns whether an outcome named the entry: a
+/// leader may be lost before it can tell.
 fn change(cluster: &mut Cluster, voters: &[u64]) -> bool {
-    let wanted = Configuration::of_voters(voters.iter().copied().map(NodeId)).expect("distinct voters");
-    let is_wanted = |entry: &&Entry| matches!(&entry.payload, Payload::Configuration(found) if found.voters() == wanted.voters() && !found.is_joint());
+    let wanted =
+        Configuration::of_voters(voters.iter().copied().map(NodeId)).expect("distinct voters");
+    let is_wanted = |entry: &&Entry| {
+        matches!(
+            &entry.payload,
+            Payload::Configuration(found) if found.voters() == wanted.voters() && !found.is_joint()
+        )
+    };
     for _ in 0..5_000 {
         if cluster.leader().is_some_and(|leader| cluster.machines[leader].requests.is_empty()) {
             cluster.change_to(voters);
@@ -23,7 +29,10 @@ fn change(cluster: &mut Cluster, voters: &[u64]) -> bool {
         let mut entries = cluster.agreed.iter().rev().map(|(entry, _)| entry);
         let newest = entries.find(|entry| matches!(entry.payload, Payload::Configuration(_)));
         if let Some(Entry { id, .. }) = newest.filter(is_wanted) {
-            return cluster.outcomes.iter().any(|(_, outcome)| *outcome == OperatorOutcome::Change(Ok(*id)));
+            return cluster
+                .outcomes
+                .iter()
+                .any(|(_, outcome)| *outcome == OperatorOutcome::Change(Ok(*id)));
         }
     }
     panic!("the members never became {voters:?}: {:?}", cluster.seen);
@@ -41,7 +50,11 @@ fn a_group_grows_shrinks_and_replaces_its_members() {
         cluster.pass(300);
         assert!(cluster.is_settled(), "seed {seed}");
         let leader = cluster.leader().expect("it is settled");
-        assert_eq!(cluster.node(leader).core().membership().voters(), [2, 4, 5].map(NodeId), "seed {seed}");
+        assert_eq!(
+            cluster.node(leader).core().membership().voters(),
+            [2, 4, 5].map(NodeId),
+            "seed {seed}"
+        );
     }
     assert!(told > 3 * SEEDS, "most changes have a known outcome: {told}");
 }
@@ -60,7 +73,10 @@ fn hand_over(cluster: &mut Cluster, to: Option<NodeId>) -> NodeId {
     let request = cluster.hand_over(to).expect("another member can lead");
     cluster.pass(20);
     let leader = Machine::id(cluster.leader().expect("a leader"));
-    assert_eq!(std::mem::take(&mut cluster.outcomes), [(request, OperatorOutcome::HandOver(Ok(leader)))]);
+    assert_eq!(
+        std::mem::take(&mut cluster.outcomes),
+        [(request, OperatorOutcome::HandOver(Ok(leader)))]
+    );
     leader
 }
 
@@ -96,7 +112,16 @@ fn a_member_that_was_away_gets_a_snapshot() {
         cluster.calm = true;
         cluster.pass(200);
         assert!(cluster.is_settled(), "seed {seed}");
-        assert!(cluster.seen.restored[0] > restored, "seed {seed}: nobody has the entries that it lacks");
-        assert!(cluster.machines[away].disk.snapshot().is_some_and(|snapshot| snapshot.last.index > end), "seed {seed}");
+        assert!(
+            cluster.seen.restored[0] > restored,
+            "seed {seed}: nobody has the entries that it lacks"
+        );
+        assert!(
+            cluster.machines[away]
+                .disk
+                .snapshot()
+                .is_some_and(|snapshot| snapshot.last.index > end),
+            "seed {seed}"
+        );
     }
 }

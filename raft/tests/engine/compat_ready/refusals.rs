@@ -12,7 +12,8 @@ const LEARNER: NodeId = NodeId(2);
 const STRANGER: NodeId = NodeId(9);
 
 fn node(voters: &[u64]) -> RawNode {
-    let voters = Configuration::of_voters(voters.iter().copied().map(NodeId)).expect("distinct voters");
+    let voters =
+        Configuration::of_voters(voters.iter().copied().map(NodeId)).expect("distinct voters");
     let mut config = Config::new(ClusterId(7), NodeId(1), voters);
     config.timing = Ticks { election: 10, heartbeat: 1 }.timing();
     config.snapshots.trailing_entries = 0;
@@ -58,13 +59,20 @@ fn a_change_that_makes_no_sense_is_refused_with_its_reason() {
         (change().voter(STRANGER).voter(STRANGER), ChangeError::Twice(STRANGER)),
         (change().voter(LEARNER).without(LEARNER), ChangeError::Twice(LEARNER)),
         (change().without(NodeId(1)), ChangeError::Invalid(ConfigurationError::NoVoters)),
-        (change().voter(STRANGER).only_if(Configuration::of_voters([NodeId(1)]).unwrap()), ChangeError::OtherMembers),
+        (
+            change().voter(STRANGER).only_if(Configuration::of_voters([NodeId(1)]).unwrap()),
+            ChangeError::OtherMembers,
+        ),
     ] {
         assert_eq!(refused(&mut node, |node| node.change(change)), OperatorError::Refused(why));
     }
     node.change(change().learner(STRANGER)).unwrap();
     let early = node.change(change().without(LEARNER));
-    assert_eq!(early, Err(OperatorError::Refused(ChangeError::UnderWay)), "the entry is not durable");
+    assert_eq!(
+        early,
+        Err(OperatorError::Refused(ChangeError::UnderWay)),
+        "the entry is not durable"
+    );
 }
 
 #[test]
@@ -108,7 +116,10 @@ fn a_snapshot_covers_applied_entries_and_more_than_the_last_one() {
     let ready = node.ready();
     node.advance(ready);
     assert_eq!(node.core().commit_index(), three);
-    assert_eq!(node.compact(three, state()), Err(SnapshotError::NotApplied { found: three, last: two }));
+    assert_eq!(
+        node.compact(three, state()),
+        Err(SnapshotError::NotApplied { found: three, last: two })
+    );
     assert_eq!(node.ready().committed_entries.len(), 1);
     node.compact(three, state()).unwrap();
 }

@@ -1,9 +1,9 @@
-//! Random schedules of small clusters: messages are delivered in any order, lost or duplicated; disks are arbitrarily slow;
-//! crashes lose unsynced writes.
+//! Random schedules of small clusters: messages are delivered in any order, lost or duplicated;
+//! disks are arbitrarily slow; crashes lose unsynced writes.
 //!
-//! Schedules are drawn as commands of stories. So the invariants of stories are checked after each step, and a failing schedule
-//! is printed as a story that can be kept.
-//! At the end all faults stop, and the cluster must elect a leader, commit and agree.
+//! Schedules are drawn as commands of stories. So the invariants of stories are checked after each
+//! step, and a failing schedule is printed as a story that can be kept. At the end all faults stop,
+//! and the cluster must elect a leader, commit and agree.
 //! Not here: time, which only the simulator has (`squall-sim`).
 
 mod replies;
@@ -84,14 +84,8 @@ fn schedule() -> impl Strategy<Value = Schedule> {
         (any::<bool>(), any::<bool>(), 0..4u8),
         prop::collection::vec(a_move(), 1..400),
     )
-        .prop_map(|(size, batch, inflight, (pre_vote, check_quorum, priority), moves)| Schedule {
-            size,
-            batch,
-            inflight,
-            pre_vote,
-            check_quorum,
-            priority,
-            moves,
+        .prop_map(|(size, batch, inflight, (pre_vote, check_quorum, priority), moves)| {
+            Schedule { size, batch, inflight, pre_vote, check_quorum, priority, moves }
         })
 }
 
@@ -108,7 +102,8 @@ impl Play {
         play.run(&format!("cluster {}", schedule.size))?;
         play.run(&format!("limit batch {}", schedule.batch))?;
         play.run(&format!("limit inflight {}", schedule.inflight))?;
-        for (on, what) in [(schedule.pre_vote, "pre-vote"), (schedule.check_quorum, "check-quorum")] {
+        for (on, what) in [(schedule.pre_vote, "pre-vote"), (schedule.check_quorum, "check-quorum")]
+        {
             if on {
                 play.run(&format!("with {what}"))?;
             }
@@ -134,7 +129,8 @@ impl Play {
     fn command(&mut self, a_move: Move) -> Option<String> {
         let cluster = self.story.cluster().ok()?;
         let running = |role: fn(RoleKind) -> bool| -> Vec<NodeId> {
-            let has_role = |node: &&Node| node.core.as_ref().is_some_and(|core| role(core.role().kind()));
+            let has_role =
+                |node: &&Node| node.core.as_ref().is_some_and(|core| role(core.role().kind()));
             cluster.nodes.iter().filter(has_role).map(|node| node.id).collect()
         };
         let leaders = running(|role| role == RoleKind::Leader);
@@ -144,13 +140,16 @@ impl Play {
             Move::Lose(n) => format!("drop {}", flight(cluster, n)?),
             Move::Double(n) => format!("duplicate {}", flight(cluster, n)?),
             Move::Sync(n, count) => {
-                let busy: Vec<&Node> = cluster.nodes.iter().filter(|node| node.disk.in_flight() > 0).collect();
+                let busy: Vec<&Node> =
+                    cluster.nodes.iter().filter(|node| node.disk.in_flight() > 0).collect();
                 let node = choose(&busy, n)?;
                 format!("durable {} first {}", node.id, 1 + count % node.disk.in_flight())
             }
             Move::Settle(mask) => format!("settle {}", among(cluster, mask)?),
             Move::Beat(n) => format!("tick {}", choose(&leaders, n)?),
-            Move::Campaign(n) => format!("tick {}", choose(&running(|role| role != RoleKind::Leader), n)?),
+            Move::Campaign(n) => {
+                format!("tick {}", choose(&running(|role| role != RoleKind::Leader), n)?)
+            }
             Move::Order(n) => {
                 self.names += 1;
                 format!("order {} o{}", choose(&anybody, n)?, self.names)
@@ -158,11 +157,19 @@ impl Play {
             Move::Wait(n) => format!("wait {}", 1 + n % 400),
             Move::Propose(n) => {
                 self.names += 1;
-                format!("propose {} p{}", choose(&leaders, n).or_else(|| choose(&anybody, n))?, self.names)
+                format!(
+                    "propose {} p{}",
+                    choose(&leaders, n).or_else(|| choose(&anybody, n))?,
+                    self.names
+                )
             }
             Move::Read(n) => {
                 self.names += 1;
-                format!("read {} r{}", choose(&leaders, n).or_else(|| choose(&anybody, n))?, self.names)
+                format!(
+                    "read {} r{}",
+                    choose(&leaders, n).or_else(|| choose(&anybody, n))?,
+                    self.names
+                )
             }
             Move::Crash(n, kept) => {
                 let id = *choose(&anybody, n)?;
@@ -170,7 +177,12 @@ impl Play {
                 format!("crash {id} keeping {}", kept % (in_flight + 1))
             }
             Move::Restart(n) => {
-                let down: Vec<NodeId> = cluster.nodes.iter().filter(|node| node.core.is_none()).map(|node| node.id).collect();
+                let down: Vec<NodeId> = cluster
+                    .nodes
+                    .iter()
+                    .filter(|node| node.core.is_none())
+                    .map(|node| node.id)
+                    .collect();
                 format!("restart {}", choose(&down, n)?)
             }
         })
@@ -190,21 +202,30 @@ impl Play {
         self.run(&format!("read {leader} end"))?;
         self.agree()?;
         let cluster = self.story.cluster()?;
-        let commit =
-            cluster.nodes.iter().filter_map(|node| node.core.as_ref()).map(|core| core.commit_index()).max().unwrap_or_default();
+        let commit = cluster
+            .nodes
+            .iter()
+            .filter_map(|node| node.core.as_ref())
+            .map(|core| core.commit_index())
+            .max()
+            .unwrap_or_default();
         for (name, outcome) in &cluster.requests[cluster.requests.len() - 2..] {
             match outcome {
                 Outcome::Placed(id) if id.index == commit => {}
                 Outcome::Ready(index) if *index <= commit => {}
-                other => return Err(format!("`{name}` ends as {other:?} in a healed cluster that committed {commit}")),
+                other => {
+                    return Err(format!(
+                        "`{name}` ends as {other:?} in a healed cluster that committed {commit}"
+                    ));
+                }
             }
         }
         Ok(())
     }
 
-    /// Fires timers in turn until all nodes are equal. A node whose term is behind learns the term in one campaign and may win
-    /// the next one. So two rounds are enough for the node with the best log. A few heartbeats then bring the others up to
-    /// date.
+    /// Fires timers in turn until all nodes are equal. A node whose term is behind learns the term
+    /// in one campaign and may win the next one. So two rounds are enough for the node with the
+    /// best log. A few heartbeats then bring the others up to date.
     fn agree(&mut self) -> Result<(), String> {
         self.run("settle")?;
         let size = self.story.cluster()?.nodes.len();
@@ -226,7 +247,13 @@ impl Play {
     }
 
     fn leader(&self) -> Option<NodeId> {
-        let cores = self.story.cluster().ok()?.nodes.iter().filter_map(|node| node.core.as_ref().map(|core| (node.id, core)));
+        let cores = self
+            .story
+            .cluster()
+            .ok()?
+            .nodes
+            .iter()
+            .filter_map(|node| node.core.as_ref().map(|core| (node.id, core)));
         let leaders = cores.filter(|(_, core)| core.role().kind() == RoleKind::Leader);
         leaders.max_by_key(|(_, core)| core.hard_state().term).map(|(id, _)| id)
     }
@@ -240,7 +267,8 @@ fn choose<T>(from: &[T], n: usize) -> Option<&T> {
 fn flight(cluster: &Cluster, n: usize) -> Option<String> {
     // Half of the time the oldest message, otherwise any.
     let position = if n.is_multiple_of(2) { 0 } else { n / 2 % cluster.network.len().max(1) };
-    let link = |at: usize| cluster.network.get(at).map(|m| (m.envelope.from.node, m.envelope.to.node));
+    let link =
+        |at: usize| cluster.network.get(at).map(|m| (m.envelope.from.node, m.envelope.to.node));
     let (from, to) = link(position)?;
     let nth = (0..=position).filter(|at| link(*at) == Some((from, to))).count();
     Some(format!("{from}->{to} #{nth}"))
@@ -249,7 +277,8 @@ fn flight(cluster: &Cluster, n: usize) -> Option<String> {
 /// The running nodes that a bit mask selects.
 fn among(cluster: &Cluster, mask: usize) -> Option<String> {
     let running = cluster.nodes.iter().filter(|node| node.core.is_some());
-    let chosen: Vec<String> = running.filter(|node| mask >> node.id.0 & 1 == 1).map(|node| node.id.to_string()).collect();
+    let chosen: Vec<String> =
+        running.filter(|node| mask >> node.id.0 & 1 == 1).map(|node| node.id.to_string()).collect();
     if chosen.is_empty() { None } else { Some(chosen.join(" ")) }
 }
 
@@ -259,7 +288,8 @@ fn converged(cluster: &Cluster) -> bool {
         (core.hard_state().term, last, core.log().hash_at(last.index), core.commit_index())
     };
     let states: Vec<_> = cluster.nodes.iter().map(|node| node.core.as_ref().map(state)).collect();
-    let roles = cluster.nodes.iter().filter_map(|node| node.core.as_ref()).map(|core| core.role().kind());
+    let roles =
+        cluster.nodes.iter().filter_map(|node| node.core.as_ref()).map(|core| core.role().kind());
     let leaders = roles.filter(|role| *role == RoleKind::Leader).count();
     leaders == 1
         && states.windows(2).all(|pair| pair[0] == pair[1])
@@ -288,20 +318,32 @@ impl Seen {
 /// Runs schedules until one fails. The error contains the schedule as a story.
 fn try_schedules(setup: Setup, config: ProptestConfig) -> Result<Seen, String> {
     let seen = RefCell::new(Seen::default());
-    let run = TestRunner::new(ProptestConfig { failure_persistence: None, ..config }).run(&schedule(), |schedule| {
-        let mut play = Play::begin(&schedule, setup).map_err(TestCaseError::fail)?;
-        let ended = schedule.moves.iter().try_for_each(|a_move| play.make(*a_move)).and_then(|()| play.heal());
-        if let Err(violation) = ended {
-            return Err(TestCaseError::fail(format!("{violation}\n\nThe schedule as a story:\n{}", play.text)));
-        }
-        // The recorded story must run the same way again.
-        let again = Story::new(setup).run(&play.text);
-        let transcript = again.map_err(|Failure { line, message, before }| {
-            TestCaseError::fail(format!("{before}\nonly when told again, line {line}: {message}"))
-        })?;
-        seen.borrow_mut().count(&transcript);
-        Ok(())
-    });
+    let run = TestRunner::new(ProptestConfig { failure_persistence: None, ..config }).run(
+        &schedule(),
+        |schedule| {
+            let mut play = Play::begin(&schedule, setup).map_err(TestCaseError::fail)?;
+            let ended = schedule
+                .moves
+                .iter()
+                .try_for_each(|a_move| play.make(*a_move))
+                .and_then(|()| play.heal());
+            if let Err(violation) = ended {
+                return Err(TestCaseError::fail(format!(
+                    "{violation}\n\nThe schedule as a story:\n{}",
+                    play.text
+                )));
+            }
+            // The recorded story must run the same way again.
+            let again = Story::new(setup).run(&play.text);
+            let transcript = again.map_err(|Failure { line, message, before }| {
+                TestCaseError::fail(format!(
+                    "{before}\nonly when told again, line {line}: {message}"
+                ))
+            })?;
+            seen.borrow_mut().count(&transcript);
+            Ok(())
+        },
+    );
     run.map_err(|failure| failure.to_string())?;
     Ok(seen.into_inner())
 }
@@ -312,20 +354,33 @@ fn random_schedules_are_safe_and_heal() {
         Err(failure) => panic!("{failure}"),
         Ok(Seen { elections, commits, truncations, reads }) => {
             assert!(elections > 0 && commits > 0, "{elections} elections, {commits} commits");
-            assert!(truncations > 0 && reads > 0 || !squall_effort::is_full(), "{truncations} truncations, {reads} reads");
+            assert!(
+                truncations > 0 && reads > 0 || !squall_effort::is_full(),
+                "{truncations} truncations, {reads} reads"
+            );
         }
     }
 }
 
-/// Two mutants are missing here. This search needs a minute for L01, which a story covers; D02 is a mutant of the store. The
-/// others are found within a few hundred schedules.
+/// Two mutants are missing here. This search needs a minute for L01, which a story covers; D02 is a
+/// mutant of the store. The others are found within a few hundred schedules.
 #[cfg(feature = "mutants")]
 #[test]
 fn random_schedules_find_mutants() {
     use squall_raft::mutants::Mutant;
 
-    for bug in [Mutant::E01, Mutant::E02, Mutant::E05, Mutant::E06, Mutant::E09, Mutant::L02, Mutant::R01, Mutant::Z01] {
-        let config = ProptestConfig { cases: 20_000, max_shrink_iters: 0, ..squall_effort::seeded() };
+    for bug in [
+        Mutant::E01,
+        Mutant::E02,
+        Mutant::E05,
+        Mutant::E06,
+        Mutant::E09,
+        Mutant::L02,
+        Mutant::R01,
+        Mutant::Z01,
+    ] {
+        let config =
+            ProptestConfig { cases: 20_000, max_shrink_iters: 0, ..squall_effort::seeded() };
         let found = try_schedules(Setup { bug: Some(bug), ..Setup::default() }, config);
         assert!(found.is_err(), "{} was not found", bug.id());
     }

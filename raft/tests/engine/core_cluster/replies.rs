@@ -1,4 +1,5 @@
-//! Answers that arrive twice, late, in any order, or from another session, round or term must do no harm.
+//! Answers that arrive twice, late, in any order, or from another session, round or term must do no
+//! harm.
 //!
 //! The network keeps every message, so any message ever sent may arrive again at any time.
 //! After each step, the leader's progress records are compared with the recorded truth:
@@ -7,7 +8,8 @@
 //! - The entries in flight are bounded and are between `matched` and `next`.
 //!
 //! At the end, when the cluster is quiet, nothing is left in flight.
-//! Not here: the invariants of consensus, which the cluster checks at each step (`stories/invariants.rs`).
+//! Not here: the invariants of consensus, which the cluster checks at each step
+//! (`stories/invariants.rs`).
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -91,13 +93,26 @@ struct Play {
 
 impl Play {
     fn new(mut setup: Setup, size: u64, inflight_max: u32, batch: u32) -> Result<Self, String> {
-        (setup.limits.inflight_appends_max, setup.limits.append_entries_max) = (inflight_max, batch);
-        Ok(Self { cluster: Cluster::new(size, setup)?, truth: Truth::default(), inflight_max: inflight_max as usize })
+        (setup.limits.inflight_appends_max, setup.limits.append_entries_max) =
+            (inflight_max, batch);
+        Ok(Self {
+            cluster: Cluster::new(size, setup)?,
+            truth: Truth::default(),
+            inflight_max: inflight_max as usize,
+        })
     }
 
     fn make(&mut self, a_move: Move, seen: &mut Seen) -> Result<(), String> {
-        let up: Vec<NodeId> = self.cluster.nodes.iter().filter(|node| node.core.is_some()).map(|node| node.id).collect();
-        let of = |from: &[NodeId], n: usize| if from.is_empty() { None } else { from.get(n % from.len()).copied() };
+        let up: Vec<NodeId> = self
+            .cluster
+            .nodes
+            .iter()
+            .filter(|node| node.core.is_some())
+            .map(|node| node.id)
+            .collect();
+        let of = |from: &[NodeId], n: usize| {
+            if from.is_empty() { None } else { from.get(n % from.len()).copied() }
+        };
         match a_move {
             Move::Deliver(n) => self.deliver(n)?,
             Move::Again(n) => {
@@ -107,7 +122,9 @@ impl Play {
                     self.deliver(self.cluster.network.len() - 1)?;
                 }
             }
-            Move::Lose(n) if !self.cluster.network.is_empty() => self.cluster.lose(n % self.cluster.network.len()),
+            Move::Lose(n) if !self.cluster.network.is_empty() => {
+                self.cluster.lose(n % self.cluster.network.len())
+            }
             Move::Sync(n, count) => {
                 if let Some(id) = of(&up, n) {
                     let in_flight = self.cluster.node(id)?.disk.in_flight();
@@ -117,7 +134,9 @@ impl Play {
             Move::Tick(n) => of(&up, n).map_or(Ok(()), |id| self.cluster.tick(id))?,
             Move::Propose(n) => {
                 let name = self.name();
-                self.leader().or(of(&up, n)).map_or(Ok(()), |id| self.cluster.propose(id, &name))?;
+                self.leader()
+                    .or(of(&up, n))
+                    .map_or(Ok(()), |id| self.cluster.propose(id, &name))?;
             }
             Move::Read(n) => {
                 let name = self.name();
@@ -125,8 +144,13 @@ impl Play {
             }
             Move::Crash(n) => of(&up, n).map_or(Ok(()), |id| self.cluster.crash(id, 0))?,
             Move::Restart(n) => {
-                let down: Vec<NodeId> =
-                    self.cluster.nodes.iter().filter(|node| node.core.is_none()).map(|node| node.id).collect();
+                let down: Vec<NodeId> = self
+                    .cluster
+                    .nodes
+                    .iter()
+                    .filter(|node| node.core.is_none())
+                    .map(|node| node.id)
+                    .collect();
                 of(&down, n).map_or(Ok(()), |id| self.cluster.restart(id))?;
             }
             Move::Settle => self.settle()?,
@@ -141,8 +165,13 @@ impl Play {
     }
 
     fn leader(&self) -> Option<NodeId> {
-        let leads = |core: &Core| matches!(core.role(), Role::Leader(_)).then(|| core.hard_state().term);
-        let leaders = self.cluster.nodes.iter().filter_map(|node| Some((leads(node.core.as_ref()?)?, node.id)));
+        let leads =
+            |core: &Core| matches!(core.role(), Role::Leader(_)).then(|| core.hard_state().term);
+        let leaders = self
+            .cluster
+            .nodes
+            .iter()
+            .filter_map(|node| Some((leads(node.core.as_ref()?)?, node.id)));
         leaders.max().map(|(_, id)| id)
     }
 
@@ -151,7 +180,9 @@ impl Play {
             return Ok(());
         };
         let (from, to) = (message.envelope.from.node, message.envelope.to.node);
-        if self.cluster.node(to)?.core.is_some() && matches!(message.body, Body::Append { .. } | Body::Heartbeat { .. }) {
+        if self.cluster.node(to)?.core.is_some()
+            && matches!(message.body, Body::Append { .. } | Body::Heartbeat { .. })
+        {
             let heard = self.truth.heard.entry((from, message.envelope.term, to)).or_default();
             *heard = (*heard).max(message.envelope.round);
         }
@@ -161,7 +192,12 @@ impl Play {
     /// Delivers and syncs everything, in order.
     fn settle(&mut self) -> Result<(), String> {
         for _ in 0..10_000 {
-            let busy = self.cluster.nodes.iter().find(|node| node.disk.in_flight() > 0).map(|node| node.id);
+            let busy = self
+                .cluster
+                .nodes
+                .iter()
+                .find(|node| node.disk.in_flight() > 0)
+                .map(|node| node.id);
             if let Some(id) = busy {
                 let writes = self.cluster.node(id)?.disk.in_flight();
                 self.cluster.sync(id, writes)?;
@@ -198,7 +234,11 @@ impl Play {
                 for (follower, progress) in &leader.followers {
                     let pair = (node.id, core.hard_state().term, *follower);
                     self.truth.judge(pair, core, progress, self.inflight_max)?;
-                    seen.full += u64::from(progress.inflight().is_some_and(|in_flight| in_flight.len() == self.inflight_max));
+                    seen.full += u64::from(
+                        progress
+                            .inflight()
+                            .is_some_and(|in_flight| in_flight.len() == self.inflight_max),
+                    );
                     seen.acknowledged += progress.matched.0;
                     seen.sessions = seen.sessions.max(progress.session);
                 }
@@ -209,7 +249,8 @@ impl Play {
         Ok(())
     }
 
-    /// Ends all faults. The leader must then have nothing in flight, and every follower must be up to date.
+    /// Ends all faults. The leader must then have nothing in flight, and every follower must be up
+    /// to date.
     fn rest(&mut self) -> Result<(), String> {
         for id in (1..=self.cluster.nodes.len() as u64).map(NodeId) {
             if self.cluster.node(id)?.core.is_none() {
@@ -225,14 +266,19 @@ impl Play {
         self.settle()?;
         let id = self.leader().ok_or("nobody leads")?;
         let core = self.cluster.node(id)?.core.as_ref().ok_or("the leader is down")?;
-        let Role::Leader(leader) = core.role() else { return Err("the leader does not lead".to_owned()) };
+        let Role::Leader(leader) = core.role() else {
+            return Err("the leader does not lead".to_owned());
+        };
         let last = core.log().last().index;
         for (follower, progress) in &leader.followers {
             if progress.inflight().is_none_or(|in_flight| !in_flight.is_empty())
                 || progress.matched != last
                 || progress.next != last.next()
             {
-                return Err(format!("at rest node {id} thinks of node {follower}, whose log ends at {last}: {progress:?}"));
+                return Err(format!(
+                    "at rest node {id} thinks of node {follower}, whose log ends at {last}: \
+                     {progress:?}"
+                ));
             }
         }
         Ok(())
@@ -240,7 +286,13 @@ impl Play {
 }
 
 impl Truth {
-    fn judge(&mut self, pair: Pair, core: &Core, progress: &Progress, inflight_max: usize) -> Result<(), String> {
+    fn judge(
+        &mut self,
+        pair: Pair,
+        core: &Core,
+        progress: &Progress,
+        inflight_max: usize,
+    ) -> Result<(), String> {
         let (leader, term, follower) = pair;
         let whose = || format!("node {leader} in term {term} of node {follower}: {progress:?}");
         let before = self.matched.insert(pair, progress.matched).unwrap_or_default();
@@ -250,7 +302,10 @@ impl Truth {
         if progress.matched >= progress.next {
             return Err(format!("matched is not below next: {}", whose()));
         }
-        let id = LogId { term: core.log().term_at(progress.matched).unwrap_or_default(), index: progress.matched };
+        let id = LogId {
+            term: core.log().term_at(progress.matched).unwrap_or_default(),
+            index: progress.matched,
+        };
         if id.index.0 > 0 && !self.durable.contains(&(follower, id)) {
             return Err(format!("{id} was never durable there: {}", whose()));
         }
@@ -269,10 +324,15 @@ impl Truth {
 
     fn judge_rounds(&self, (node, term): (NodeId, Term), leader: &Leader) -> Result<(), String> {
         let confirmed = leader.round_confirmed;
-        let heard = |follower: &NodeId| self.heard.get(&(node, term, *follower)).is_some_and(|round| *round >= confirmed);
+        let heard = |follower: &NodeId| {
+            self.heard.get(&(node, term, *follower)).is_some_and(|round| *round >= confirmed)
+        };
         let by = 1 + leader.followers.iter().filter(|(follower, _)| heard(follower)).count();
         if confirmed > 0 && by * 2 <= leader.followers.len() + 1 {
-            return Err(format!("node {node} takes round {confirmed} of term {term} as confirmed, which {by} have heard"));
+            return Err(format!(
+                "node {node} takes round {confirmed} of term {term} as confirmed, which {by} have \
+                 heard"
+            ));
         }
         Ok(())
     }
@@ -285,8 +345,12 @@ fn nth<T>(from: &[T], n: usize) -> Option<&T> {
 fn try_schedules(setup: Setup, config: ProptestConfig) -> Result<Seen, String> {
     let seen = RefCell::new(Seen::default());
     let config = ProptestConfig { failure_persistence: None, ..config };
-    let cases =
-        (prop_oneof![1 => Just(2u64), 4 => Just(3), 1 => Just(5)], 1..5u32, 1..4u32, prop::collection::vec(a_move(), 1..250));
+    let cases = (
+        prop_oneof![1 => Just(2u64), 4 => Just(3), 1 => Just(5)],
+        1..5u32,
+        1..4u32,
+        prop::collection::vec(a_move(), 1..250),
+    );
     let run = TestRunner::new(config).run(&cases, |(size, inflight_max, batch, moves)| {
         let mut play = Play::new(setup, size, inflight_max, batch).map_err(TestCaseError::fail)?;
         // The cluster starts with a leader, because most moves are pointless without one.
@@ -319,10 +383,14 @@ fn no_answer_says_more_than_it_meant() {
     assert!(full > 0 && sessions > 1, "full pipelines: {full}, sessions: {sessions}");
 }
 
-/// A mutant counts a rejection as an acknowledgement. The progress records show it before anything is committed.
+/// A mutant counts a rejection as an acknowledgement. The progress records show it before anything
+/// is committed.
 #[cfg(feature = "mutants")]
 #[test]
 fn books_that_say_too_much_are_told() {
     let setup = Setup { bug: Some(squall_raft::mutants::Mutant::L07), ..Setup::default() };
-    assert!(try_schedules(setup, squall_effort::seeded()).is_err_and(|failure| failure.contains("was never durable there")));
+    assert!(
+        try_schedules(setup, squall_effort::seeded())
+            .is_err_and(|failure| failure.contains("was never durable there"))
+    );
 }

@@ -1,5 +1,5 @@
-//! Answers to messages that the core really sent: honest ones, late ones (any old message may be answered any number of times),
-//! and ones with a single wrong number.
+//! Answers to messages that the core really sent: honest ones, late ones (any old message may be
+//! answered any number of times), and ones with a single wrong number.
 //!
 //! Not here: invented messages (the parent file).
 
@@ -41,13 +41,14 @@ impl Sent {
         self.messages.push((after, message.clone()));
     }
 
-    /// The answer to one of the messages, and the write that must be durable first if it is honest; `None` if the message is
-    /// itself an answer.
+    /// The answer to one of the messages, and the write that must be durable first if it is honest;
+    /// `None` if the message is itself an answer.
     pub fn answer(&self, which: usize, twist: Twist) -> Option<(IoId, Message)> {
         // Half of the time, one of the latest messages.
         let back = if which.is_multiple_of(2) { which / 2 % 4 } else { which / 2 % KEPT };
         let (after, asked) = self.messages.iter().rev().nth(back)?;
-        let mut envelope = Envelope { from: asked.envelope.to, to: asked.envelope.from, ..asked.envelope };
+        let mut envelope =
+            Envelope { from: asked.envelope.to, to: asked.envelope.from, ..asked.envelope };
         let mut body = answer_to(&asked.body, matches!(twist, Twist::Denied))?;
         match twist {
             Twist::Honest | Twist::Denied => {}
@@ -63,16 +64,24 @@ impl Sent {
 
 fn answer_to(asked: &Body, denied: bool) -> Option<Body> {
     Some(match asked {
-        Body::RequestPreVote { proposed, .. } => Body::PreVote { proposed: *proposed, granted: !denied },
+        Body::RequestPreVote { proposed, .. } => {
+            Body::PreVote { proposed: *proposed, granted: !denied }
+        }
         Body::RequestVote { .. } => Body::Vote { granted: !denied },
         Body::Append { prev, .. } if denied => {
             let hint = LogId { term: prev.term, index: prev.index.prev() };
-            Body::Rejected { prev: prev.index, hint: if hint.index.0 == 0 { LogId::default() } else { hint } }
+            Body::Rejected {
+                prev: prev.index,
+                hint: if hint.index.0 == 0 { LogId::default() } else { hint },
+            }
         }
         Body::Append { prev, entries, .. } => {
             Body::Appended { matched: entries.last().map_or(prev.index, |entry| entry.id.index) }
         }
-        Body::Heartbeat { commit } => Body::HeartbeatAck { tail: *commit, matched: if denied { LogIndex(0) } else { *commit } },
+        Body::Heartbeat { commit } => Body::HeartbeatAck {
+            tail: *commit,
+            matched: if denied { LogIndex(0) } else { *commit },
+        },
         _ => return None,
     })
 }

@@ -1,5 +1,5 @@
-//! An independent record of the core's requests, built only from the messages that it sent. An answer to anything else must not
-//! count as a vote, a match or a confirmation.
+//! An independent record of the core's requests, built only from the messages that it sent. An
+//! answer to anything else must not count as a vote, a match or a confirmation.
 //!
 //! A message that waits for the disk has not asked anyone yet. Read next: `answers`.
 
@@ -67,27 +67,54 @@ impl Asked {
             (Role::PreCandidate(old), Role::PreCandidate(new)) if old.granted == new.granted => {}
             (Role::Candidate(old), Role::Candidate(new)) if old.granted == new.granted => {}
             (Role::PreCandidate(_), Role::PreCandidate(_) | Role::Candidate(_)) => {
-                prop_assert!(self.pre_votes.contains(&key), "a pre-vote that nobody asked for counts: {:?}", key);
+                prop_assert!(
+                    self.pre_votes.contains(&key),
+                    "a pre-vote that nobody asked for counts: {:?}",
+                    key
+                );
             }
             (Role::Candidate(_), Role::Candidate(_) | Role::Leader(_)) => {
-                prop_assert!(self.votes.contains(&key), "a vote that nobody asked for counts: {:?}", key);
+                prop_assert!(
+                    self.votes.contains(&key),
+                    "a vote that nobody asked for counts: {:?}",
+                    key
+                );
             }
             (Role::Leader(old), Role::Leader(new)) => self.vouches_for_leader(key, old, new)?,
-            (_, Role::Candidate(_) | Role::Leader(_)) => prop_assert!(false, "a message made it {}", after.role().kind()),
+            (_, Role::Candidate(_) | Role::Leader(_)) => {
+                prop_assert!(false, "a message made it {}", after.role().kind())
+            }
             _ => {}
         }
         Ok(())
     }
 
-    fn vouches_for_leader(&self, key: (Term, NodeId), old: &Leader, new: &Leader) -> TestCaseResult {
+    fn vouches_for_leader(
+        &self,
+        key: (Term, NodeId),
+        old: &Leader,
+        new: &Leader,
+    ) -> TestCaseResult {
         for ((node, was), (_, is)) in old.followers.iter().zip(&new.followers) {
             if is.matched > was.matched {
                 let covered = self.covered.get(&key).copied().unwrap_or_default();
-                prop_assert!(*node == key.1 && is.matched <= covered, "{:?} matches {}, was sent {}", key, is.matched, covered);
+                prop_assert!(
+                    *node == key.1 && is.matched <= covered,
+                    "{:?} matches {}, was sent {}",
+                    key,
+                    is.matched,
+                    covered
+                );
             }
             if is.round_acked > was.round_acked {
                 let round = self.rounds.get(&key).copied().unwrap_or_default();
-                prop_assert!(*node == key.1 && is.round_acked <= round, "{:?} confirms {} of {}", key, is.round_acked, round);
+                prop_assert!(
+                    *node == key.1 && is.round_acked <= round,
+                    "{:?} confirms {} of {}",
+                    key,
+                    is.round_acked,
+                    round
+                );
             }
         }
         Ok(())

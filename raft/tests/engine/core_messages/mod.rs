@@ -1,9 +1,9 @@
-//! A core in every role receives messages that no honest member sends, mixed with honest ones. It must not panic or lose
-//! committed entries. A refused message must leave it unchanged. Answers to requests that it never sent must not count as
-//! votes, matches or confirmations.
+//! A core in every role receives messages that no honest member sends, mixed with honest ones. It
+//! must not panic or lose committed entries. A refused message must leave it unchanged. Answers to
+//! requests that it never sent must not count as votes, matches or confirmations.
 //!
-//! The numbers of a step are drawn near the core's own (one less, the same, one more) or far away from everything, so that a
-//! run gets far before it goes wrong.
+//! The numbers of a step are drawn near the core's own (one less, the same, one more) or far away
+//! from everything, so that a run gets far before it goes wrong.
 //! Not here: the interplay of honest members (`core_cluster`, `stories`). Read next: `asked`.
 
 mod asked;
@@ -28,7 +28,9 @@ use squall_raft::membership::Configuration;
 use squall_raft::message::{Body, Envelope, Message};
 use squall_raft::observation::{Observation, Refusal, RoleKind};
 use squall_raft::process::{Boot, RequestId};
-use squall_raft::types::{BootNumber, ClusterId, Incarnation, IoId, LocalTime, LogId, LogIndex, NodeId, Peer, Term};
+use squall_raft::types::{
+    BootNumber, ClusterId, Incarnation, IoId, LocalTime, LogId, LogIndex, NodeId, Peer, Term,
+};
 use stream::Stream;
 
 /// A number relative to one of the core's own.
@@ -114,15 +116,19 @@ struct Batch {
     gap_at: u64,
 }
 
-// The larger strategies are boxed. Their nested values would overflow the stack of a test that is not optimised.
+// The larger strategies are boxed. Their nested values would overflow the stack of a test that is
+// not optimised.
 fn near() -> impl Strategy<Value = Near> {
     prop_oneof![
         8 => Just(Near::Same),
         3 => (1..4u64).prop_map(Near::Less),
         3 => (1..4u64).prop_map(Near::More),
         1 => Just(Near::Exactly(0)),
-        1 => prop_oneof![Just(1 << 59), Just((1 << 60) - 1), Just(1 << 60), Just(u64::MAX - 1), Just(u64::MAX)].prop_map(Near::Exactly),
-    ].boxed()
+        1 => prop_oneof![
+            Just(1 << 59), Just((1 << 60) - 1), Just(1 << 60), Just(u64::MAX - 1), Just(u64::MAX)
+        ].prop_map(Near::Exactly),
+    ]
+    .boxed()
 }
 
 /// Terms rarely jump far, because everything else is stale afterwards.
@@ -143,14 +149,21 @@ fn batch() -> impl Strategy<Value = Batch> {
 
 fn said() -> impl Strategy<Value = Said> {
     prop_oneof![
-        2 => (near(), near(), near()).prop_map(|(proposed, term, index)| Said::RequestPreVote { proposed, term, index }),
-        1 => (near(), any::<bool>()).prop_map(|(proposed, granted)| Said::PreVote { proposed, granted }),
+        2 => (near(), near(), near())
+            .prop_map(|(proposed, term, index)| Said::RequestPreVote { proposed, term, index }),
+        1 => (near(), any::<bool>())
+            .prop_map(|(proposed, granted)| Said::PreVote { proposed, granted }),
         2 => (near(), near()).prop_map(|(term, index)| Said::RequestVote { term, index }),
         1 => any::<bool>().prop_map(|granted| Said::Vote { granted }),
         6 => (near(), prop::option::weighted(0.2, near()), batch(), near())
-            .prop_map(|(prev, prev_term, entries, commit)| Said::Append { prev, prev_term, entries, commit }),
+            .prop_map(
+                |(prev, prev_term, entries, commit)| Said::Append {
+                    prev, prev_term, entries, commit
+                }
+            ),
         3 => near().prop_map(|matched| Said::Appended { matched }),
-        2 => (near(), near(), near()).prop_map(|(prev, hint_term, hint)| Said::Rejected { prev, hint_term, hint }),
+        2 => (near(), near(), near())
+            .prop_map(|(prev, hint_term, hint)| Said::Rejected { prev, hint_term, hint }),
         2 => near().prop_map(|commit| Said::Heartbeat { commit }),
         1 => (0..40usize).prop_map(|len| Said::Forward { len }),
         3 => (near(), near()).prop_map(|(tail, matched)| Said::HeartbeatAck { tail, matched }),
@@ -167,14 +180,16 @@ fn heard() -> impl Strategy<Value = Heard> {
         1 => Just(Fault::Sender),
         1 => Just(Fault::SenderIncarnation),
     ];
-    (0..5u64, fault, near_term(), 0..4u32, near(), said()).prop_map(|(from, fault, term, session, round, said)| Heard {
-        from,
-        fault,
-        term,
-        session,
-        round,
-        said,
-    })
+    (0..5u64, fault, near_term(), 0..4u32, near(), said()).prop_map(
+        |(from, fault, term, session, round, said)| Heard {
+            from,
+            fault,
+            term,
+            session,
+            round,
+            said,
+        },
+    )
 }
 
 fn twist() -> impl Strategy<Value = Twist> {
@@ -249,12 +264,17 @@ const BOOT: BootNumber = BootNumber(2);
 
 impl Subject {
     fn new(members: u64, elections: Elections) -> Self {
-        let voters = Configuration::of_voters((1..=members).map(NodeId)).expect("at least one voter");
+        let voters =
+            Configuration::of_voters((1..=members).map(NodeId)).expect("at least one voter");
         let mut config = Config::new(ClusterId(7), ME, voters);
         config.elections = elections;
         config.forward_proposals = elections.pre_vote;
         (config.limits.append_entries_max, config.limits.inflight_appends_max) = (3, 2);
-        (config.limits.command_bytes_max, config.limits.uncommitted_bytes_max, config.limits.pending_reads_max) = (32, 64, 2);
+        (
+            config.limits.command_bytes_max,
+            config.limits.uncommitted_bytes_max,
+            config.limits.pending_reads_max,
+        ) = (32, 64, 2);
         config.limits.log_cache_bytes_max = 16;
         let mut log = LogView::default();
         for (term, index) in [1, 1, 2].into_iter().zip(1..) {
@@ -300,7 +320,12 @@ impl Subject {
                 let ticket = self.ticket();
                 self.input(
                     Input::Propose(
-                        Proposal { ticket, command: Bytes::from(vec![7; *len]), may_forward: len.is_multiple_of(2) }.into(),
+                        Proposal {
+                            ticket,
+                            command: Bytes::from(vec![7; *len]),
+                            may_forward: len.is_multiple_of(2),
+                        }
+                        .into(),
                     ),
                     seen,
                 )
@@ -323,10 +348,12 @@ impl Subject {
                 Some((_, message)) => self.tell(message, seen),
                 None => Ok(()),
             },
-            Step::AnswerAll => (0..4).rev().try_for_each(|back| match self.sent.answer(2 * back, Twist::Honest) {
-                Some((after, message)) if after.seq <= self.durable => self.tell(message, seen),
-                _ => Ok(()),
-            }),
+            Step::AnswerAll => {
+                (0..4).rev().try_for_each(|back| match self.sent.answer(2 * back, Twist::Honest) {
+                    Some((after, message)) if after.seq <= self.durable => self.tell(message, seen),
+                    _ => Ok(()),
+                })
+            }
         }
     }
 
@@ -352,7 +379,17 @@ impl Subject {
     fn all_say(&mut self, said: Said, seen: &mut Seen) -> TestCaseResult {
         for from in 2..=self.members {
             let said = said.clone();
-            self.hear(&Heard { from, fault: Fault::Nothing, term: Near::Same, session: 0, round: Near::Exactly(0), said }, seen)?;
+            self.hear(
+                &Heard {
+                    from,
+                    fault: Fault::Nothing,
+                    term: Near::Same,
+                    session: 0,
+                    round: Near::Exactly(0),
+                    said,
+                },
+                seen,
+            )?;
         }
         Ok(())
     }
@@ -395,27 +432,38 @@ impl Subject {
                 // Relative to the sender's term, as in an honest message.
                 Body::PreVote { proposed: Term(proposed.to(term.0)), granted }
             }
-            Said::RequestVote { term, index: at } => {
-                Body::RequestVote { last: LogId { term: Term(term.to(own_term)), index: index(at) } }
-            }
+            Said::RequestVote { term, index: at } => Body::RequestVote {
+                last: LogId { term: Term(term.to(own_term)), index: index(at) },
+            },
             Said::Vote { granted } => Body::Vote { granted },
             Said::Append { prev, prev_term, entries, commit } => {
                 let at = index(prev);
                 let truth = self.core.log().term_at(at).unwrap_or(term);
-                let prev = LogId { term: prev_term.map_or(truth, |near| Term(near.to(truth.0))), index: at };
-                Body::Append { prev, entries: entries.behind(prev, term).into(), commit: index(commit) }
+                let prev = LogId {
+                    term: prev_term.map_or(truth, |near| Term(near.to(truth.0))),
+                    index: at,
+                };
+                Body::Append {
+                    prev,
+                    entries: entries.behind(prev, term).into(),
+                    commit: index(commit),
+                }
             }
             Said::Appended { matched } => Body::Appended { matched: index(matched) },
-            Said::Rejected { prev, hint_term, hint } => {
-                Body::Rejected { prev: index(prev), hint: LogId { term: Term(hint_term.to(own_term)), index: index(hint) } }
-            }
+            Said::Rejected { prev, hint_term, hint } => Body::Rejected {
+                prev: index(prev),
+                hint: LogId { term: Term(hint_term.to(own_term)), index: index(hint) },
+            },
             Said::Forward { len } => Body::Forward { command: Bytes::from(vec![8; len]) },
             Said::Heartbeat { commit } => Body::Heartbeat { commit: index(commit) },
-            Said::HeartbeatAck { tail, matched } => Body::HeartbeatAck { tail: index(tail), matched: index(matched) },
+            Said::HeartbeatAck { tail, matched } => {
+                Body::HeartbeatAck { tail: index(tail), matched: index(matched) }
+            }
         }
     }
 
-    /// Passes an input to the core. Payloads that it wanted to read back arrive first, even if they have left the log.
+    /// Passes an input to the core. Payloads that it wanted to read back arrive first, even if they
+    /// have left the log.
     fn input(&mut self, input: Input, seen: &mut Seen) -> TestCaseResult {
         for id in std::mem::take(&mut self.wanted) {
             self.step(Input::Fetched(vec![self.stream.read_back(id)]), seen)?;
@@ -464,13 +512,22 @@ impl Subject {
             | Effect::Campaigning { ticket }
             | Effect::Forwarded { ticket }
             | Effect::Refused { ticket, .. } => {
-                prop_assert!(self.answered.insert(*ticket, ()).is_none(), "{:?} is answered twice", ticket);
+                prop_assert!(
+                    self.answered.insert(*ticket, ()).is_none(),
+                    "{:?} is answered twice",
+                    ticket
+                );
             }
             Effect::Observe(Observation::Truncated { .. }) => seen.truncated += 1,
             Effect::Observe(Observation::ReadsServed { .. }) => seen.reads += 1,
-            Effect::Observe(Observation::Refused { reason }) => *seen.refusals.entry(*reason).or_default() += 1,
+            Effect::Observe(Observation::Refused { reason }) => {
+                *seen.refusals.entry(*reason).or_default() += 1
+            }
             Effect::Fetch { id } => {
-                prop_assert!(id.index <= self.core.durable_log().index, "only what is durable can be read back");
+                prop_assert!(
+                    id.index <= self.core.durable_log().index,
+                    "only what is durable can be read back"
+                );
                 self.wanted.push(*id);
             }
             Effect::Persist { .. } | Effect::Observe(_) => {}
@@ -484,20 +541,40 @@ impl Subject {
         prop_assert!(self.core.hard_state().term >= before.hard_state().term, "the term falls");
         prop_assert!(new >= old, "the commit index falls from {} to {}", old, new);
         prop_assert!(new <= self.core.log().last().index);
-        prop_assert_eq!(self.core.log().hash_at(old), before.log().hash_at(old), "what was committed changes");
+        prop_assert_eq!(
+            self.core.log().hash_at(old),
+            before.log().hash_at(old),
+            "what was committed changes"
+        );
         self.stream.equals(&self.core)?;
         seen.committed += u64::from(new > old);
         seen.matched += u64::from(new > old && self.core.role().kind() == RoleKind::Leader);
         Ok(())
     }
 
-    /// A refused message leaves every field of the core unchanged. A stale term is answered, so that its sender learns the
-    /// current one, and so is a removed node that campaigns.
-    fn refused_without_effect(&self, before: &Core, reason: Refusal, effects: &[Effect]) -> TestCaseResult {
-        prop_assert!(self.core == *before, "refused as {:?}: {:?} became {:?}", reason, before, self.core);
+    /// A refused message leaves every field of the core unchanged. A stale term is answered, so
+    /// that its sender learns the current one, and so is a removed node that campaigns.
+    fn refused_without_effect(
+        &self,
+        before: &Core,
+        reason: Refusal,
+        effects: &[Effect],
+    ) -> TestCaseResult {
+        prop_assert!(
+            self.core == *before,
+            "refused as {:?}: {:?} became {:?}",
+            reason,
+            before,
+            self.core
+        );
         let answers = effects.iter().filter(|effect| matches!(effect, Effect::Send { .. })).count();
-        prop_assert!(answers <= usize::from(matches!(reason, Refusal::StaleTerm | Refusal::LeaderIsAlive)));
-        let limits = effects.iter().filter(|effect| matches!(effect, Effect::Observe(Observation::LimitBound { .. }))).count();
+        prop_assert!(
+            answers <= usize::from(matches!(reason, Refusal::StaleTerm | Refusal::LeaderIsAlive))
+        );
+        let limits = effects
+            .iter()
+            .filter(|effect| matches!(effect, Effect::Observe(Observation::LimitBound { .. })))
+            .count();
         prop_assert_eq!(effects.len(), 1 + answers + limits, "{:?}", effects);
         Ok(())
     }
@@ -509,7 +586,10 @@ impl Batch {
         let entry = |nth: u64| {
             let rises = nth.checked_div(self.rises_every).unwrap_or(0);
             let skips = u64::from(nth >= self.gap_at);
-            let id = LogId::new(first.saturating_sub(self.len / 2).max(prev.term.0).saturating_add(rises), 0);
+            let id = LogId::new(
+                first.saturating_sub(self.len / 2).max(prev.term.0).saturating_add(rises),
+                0,
+            );
             let index = LogIndex(prev.index.0.saturating_add(1 + nth + skips));
             // The payload follows from the id, so equal ids mean equal entries.
             Entry { id: LogId { index, ..id }, payload: Payload::Command(Bytes::new()) }
@@ -547,12 +627,15 @@ const fn kind_after(reason: Refusal) -> Option<Refusal> {
 fn no_message_harms_a_core() {
     let seen = RefCell::new(Seen::default());
     let config = ProptestConfig { failure_persistence: None, ..squall_effort::cases(256) };
-    let elections = (any::<bool>(), any::<bool>(), 0..4u8).prop_map(|(pre_vote, check_quorum, priority)| Elections {
-        pre_vote,
-        check_quorum,
-        priority,
-    });
-    let cases = (prop_oneof![Just(1u64), Just(3), Just(4)], elections, prop::collection::vec(step(), 1..150));
+    let elections =
+        (any::<bool>(), any::<bool>(), 0..4u8).prop_map(|(pre_vote, check_quorum, priority)| {
+            Elections { pre_vote, check_quorum, priority }
+        });
+    let cases = (
+        prop_oneof![Just(1u64), Just(3), Just(4)],
+        elections,
+        prop::collection::vec(step(), 1..150),
+    );
     let run = TestRunner::new(config).run(&cases, |(members, elections, steps)| {
         let mut subject = Subject::new(members, elections);
         steps.iter().try_for_each(|step| subject.take(step, &mut seen.borrow_mut()))
@@ -566,7 +649,8 @@ fn no_message_harms_a_core() {
         return;
     }
     let seen = seen.into_inner();
-    for role in [RoleKind::Follower, RoleKind::PreCandidate, RoleKind::Candidate, RoleKind::Leader] {
+    for role in [RoleKind::Follower, RoleKind::PreCandidate, RoleKind::Candidate, RoleKind::Leader]
+    {
         assert!(seen.messages_as.contains_key(&role), "no {role} heard anything");
     }
     for reason in std::iter::successors(Some(Refusal::WrongCluster), |reason| kind_after(*reason)) {

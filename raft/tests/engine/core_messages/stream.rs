@@ -34,7 +34,10 @@ impl Stream {
             Persist::Append(entries) => entries.iter().for_each(|entry| _ = self.log.append(entry)),
             Persist::Truncate { last } => self.log.truncate(*last),
         }
-        prop_assert!(self.log.last().term <= self.hard.term, "the stream holds an entry of a term that it does not");
+        prop_assert!(
+            self.log.last().term <= self.hard.term,
+            "the stream holds an entry of a term that it does not"
+        );
         Ok(())
     }
 
@@ -55,7 +58,8 @@ impl Stream {
         Ok(())
     }
 
-    /// An entry as a store reads it back. If it was truncated since, it carries a payload that must never be seen.
+    /// An entry as a store reads it back. If it was truncated since, it carries a payload that must
+    /// never be seen.
     pub fn read_back(&self, id: LogId) -> StoredEntry {
         let payload = match self.log.payload(id.index) {
             View::Ready(payload) if self.log.holds(id) => payload.clone(),

@@ -1,4 +1,5 @@
-//! The disk of all tests here. [`Files`] are its content as a process sees it, and [`Disk`] adds failed syncs and power losses.
+//! The disk of all tests here. [`Files`] are its content as a process sees it, and [`Disk`] adds
+//! failed syncs and power losses.
 
 mod volatile;
 
@@ -28,12 +29,16 @@ pub fn carry_out(files: &mut Files, op: &DiskOp) -> Result<DiskReply, DiskError>
         DiskOp::Truncate { file, len } => resize(content(files, file)?, small(*len)),
         DiskOp::Read { file, offset, len } => {
             let rest = content(files, file)?.get(small(*offset)..).unwrap_or_default();
-            return Ok(DiskReply::Bytes(Bytes::copy_from_slice(&rest[..small(*len).min(rest.len())])));
+            return Ok(DiskReply::Bytes(Bytes::copy_from_slice(
+                &rest[..small(*len).min(rest.len())],
+            )));
         }
         DiskOp::Sync { file } => _ = content(files, file)?,
         DiskOp::SyncDir => {}
         DiskOp::List => {
-            return Ok(DiskReply::Files(files.iter().map(|(name, content)| (name.clone(), content.len() as u64)).collect()));
+            return Ok(DiskReply::Files(
+                files.iter().map(|(name, content)| (name.clone(), content.len() as u64)).collect(),
+            ));
         }
     }
     Ok(DiskReply::Done)

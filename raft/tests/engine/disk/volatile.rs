@@ -1,7 +1,8 @@
-//! A small disk with volatile writes. After a power loss, each unsynced sector may or may not survive.
+//! A small disk with volatile writes. After a power loss, each unsynced sector may or may not
+//! survive.
 //!
-//! After a failed sync, some sectors are not on the disk, but still read back from the page cache. No later sync writes them.
-//! Linux does the same.
+//! After a failed sync, some sectors are not on the disk, but still read back from the page cache.
+//! No later sync writes them. Linux does the same.
 //!
 //! The disk follows the fault model of `squall_raft::store::recovery`.
 
@@ -114,7 +115,8 @@ impl Disk {
         self.failing.take().map_or(0, |failing| failing.times)
     }
 
-    /// Zeroes a file on the disk from an offset on. Only the page cache still has the content, and no sync will write it.
+    /// Zeroes a file on the disk from an offset on. Only the page cache still has the content, and
+    /// no sync will write it.
     pub fn forget_from(&mut self, name: &FileName, offset: u64) {
         self.file(name).durable[small(offset)..].fill(0);
     }
@@ -142,13 +144,21 @@ impl Disk {
                 self.files.push(File::default());
                 self.change(Change::Link(file.clone(), self.files.len() - 1));
             }
-            DiskOp::Rename { from, to } => self.change(Change::Rename(from.clone(), to.clone(), self.live[from])),
+            DiskOp::Rename { from, to } => {
+                self.change(Change::Rename(from.clone(), to.clone(), self.live[from]))
+            }
             DiskOp::Remove { file } => self.change(Change::Unlink(file.clone(), self.live[file])),
             DiskOp::Write { file, offset, bytes } => {
-                self.file(file).pending.push(Pending::Write { offset: small(*offset), bytes: bytes.clone() });
+                self.file(file)
+                    .pending
+                    .push(Pending::Write { offset: small(*offset), bytes: bytes.clone() });
             }
             DiskOp::WriteSync { file, offset, bytes } => {
-                self.note(&DiskOp::Write { file: file.clone(), offset: *offset, bytes: bytes.clone() })?;
+                self.note(&DiskOp::Write {
+                    file: file.clone(),
+                    offset: *offset,
+                    bytes: bytes.clone(),
+                })?;
                 self.note(&DiskOp::Sync { file: file.clone() })?;
             }
             DiskOp::Allocate { file, .. } | DiskOp::Truncate { file, .. } => {
@@ -212,7 +222,11 @@ impl Disk {
         }
         self.live = self.durable.clone();
         self.files.iter_mut().for_each(|file| file.lose_power(draws));
-        self.cache = self.live.iter().map(|(name, at)| (name.clone(), self.files[*at].durable.clone())).collect();
+        self.cache = self
+            .live
+            .iter()
+            .map(|(name, at)| (name.clone(), self.files[*at].durable.clone()))
+            .collect();
     }
 }
 
@@ -268,7 +282,8 @@ impl File {
         }
     }
 
-    /// Each sector is old, new, new up to some byte, or garbage. Sometimes all sectors are old, or all are new.
+    /// Each sector is old, new, new up to some byte, or garbage. Sometimes all sectors are old, or
+    /// all are new.
     fn tear(&mut self, offset: usize, bytes: &[u8], draws: &mut Draws) {
         let end = offset + bytes.len();
         if draws.below(4) == 0 {
@@ -284,7 +299,8 @@ impl File {
                 1 => put(&mut self.durable, at, new),
                 2 => put(&mut self.durable, at, &new[..draws.below(new.len())]),
                 _ => {
-                    let garbage: Vec<u8> = new.iter().map(|_| draws.next().to_le_bytes()[0]).collect();
+                    let garbage: Vec<u8> =
+                        new.iter().map(|_| draws.next().to_le_bytes()[0]).collect();
                     put(&mut self.durable, at, &garbage);
                 }
             }

@@ -9,7 +9,8 @@ use squall_raft::types::NodeId;
 use super::{Cluster, Files, of_older_release, voters};
 use crate::group::Group;
 
-/// A single member with the command `a`. Its log has `changed` members, and was written by an older release, or neither.
+/// A single member with the command `a`. Its log has `changed` members, and was written by an older
+/// release, or neither.
 fn single(changed: bool) -> Cluster {
     let mut cluster = Cluster::new(1);
     if changed {
@@ -32,8 +33,12 @@ fn new_nodes_with_the_future_members_found_nothing_and_can_be_added() {
         (0..2).for_each(|_| cluster.add(&[1, 2, 3]));
         cluster.pass(5_000);
         assert_eq!([1, 2].map(|at| cluster.core(at).hard_state().term.0), [0, 0]);
-        let warns =
-            |seen: &Observation| matches!(seen, Observation::FoundingTakenOver { .. } | Observation::OtherFirstMembers { .. });
+        let warns = |seen: &Observation| {
+            matches!(
+                seen,
+                Observation::FoundingTakenOver { .. } | Observation::OtherFirstMembers { .. }
+            )
+        };
         assert!(cluster.count(1, warns) > 0);
         grow(&mut cluster);
         assert!(cluster.write(0, "b"));
@@ -57,12 +62,15 @@ fn two_foundings_never_mix() {
         grow(&mut cluster);
         assert_eq!([0, 1, 2].map(|at| cluster.group.told(at)), [&b"a"[..], b"", b""]);
         assert_eq!(cluster.core(0).membership().voters(), [NodeId(1)]);
-        let refuses = |seen: &Observation| matches!(seen, Observation::MemberRefused { objection: Objection::OtherFounding, .. });
+        let refuses = |seen: &Observation| {
+            matches!(seen, Observation::MemberRefused { objection: Objection::OtherFounding, .. })
+        };
         assert_eq!([0, second].map(|at| cluster.count(at, refuses)), [2, 1]);
     }
 }
 
-/// The others have changed members in their logs when they are upgraded, so they cannot tell the bootstrap.
+/// The others have changed members in their logs when they are upgraded, so they cannot tell the
+/// bootstrap.
 #[test]
 fn a_founder_that_has_missed_its_removal_returns_to_an_upgraded_cluster() {
     let mut cluster = Cluster::new(3);
@@ -75,7 +83,10 @@ fn a_founder_that_has_missed_its_removal_returns_to_an_upgraded_cluster() {
         cluster.start_with(at, files);
     }
     cluster.pass(2_000);
-    cluster.ask(cluster.leader().expect("a leader"), Request::Change(Change::default().voter(NodeId(3))));
+    cluster.ask(
+        cluster.leader().expect("a leader"),
+        Request::Change(Change::default().voter(NodeId(3))),
+    );
     cluster.start(2);
     cluster.pass(2_000);
     assert_eq!(cluster.group.told(2), b"ab");
@@ -88,7 +99,10 @@ fn a_folder_keeps_its_first_members() {
     cluster.member(2).config.raft.membership = voters(&[3]);
     cluster.start(2);
     cluster.pass(2_000);
-    assert_eq!((cluster.leader(), cluster.count(2, |seen| *seen == Observation::FirstMembersKept)), (None, 1));
+    assert_eq!(
+        (cluster.leader(), cluster.count(2, |seen| *seen == Observation::FirstMembersKept)),
+        (None, 1)
+    );
     cluster.start(0);
     cluster.pass(2_000);
     assert_eq!(cluster.group.told(2), b"a");
@@ -116,8 +130,10 @@ fn founders_that_start_together_with_different_lists_found_one_cluster() {
         }
         cluster.pass(5_000);
         let leader = cluster.leader().expect("a leader");
-        let is_quiet_or_in =
-            |at| cluster.core(at).log().is_empty() || cluster.core(at).membership() == cluster.core(leader).membership();
+        let is_quiet_or_in = |at| {
+            cluster.core(at).log().is_empty()
+                || cluster.core(at).membership() == cluster.core(leader).membership()
+        };
         assert!((0..3).all(is_quiet_or_in), "{lists:?}");
     }
 }

@@ -14,8 +14,16 @@ impl Cluster {
     }
 
     fn differing(&self, at: usize) -> Vec<u64> {
-        let found: Vec<NodeId> = self.group.members[at].node.differing_replicas().iter().map(|(node, _)| *node).collect();
-        assert_eq!(self.count(at, |seen| matches!(seen, Observation::ReplicasDiffer { .. })), found.len());
+        let found: Vec<NodeId> = self.group.members[at]
+            .node
+            .differing_replicas()
+            .iter()
+            .map(|(node, _)| *node)
+            .collect();
+        assert_eq!(
+            self.count(at, |seen| matches!(seen, Observation::ReplicasDiffer { .. })),
+            found.len()
+        );
         let mut found: Vec<u64> = found.iter().map(|node| node.0).collect();
         found.sort_unstable();
         found

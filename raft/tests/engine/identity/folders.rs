@@ -13,10 +13,13 @@ use crate::member::{Member, Told};
 
 impl Cluster {
     fn refusals(&self, at: usize, expected: Objection) -> usize {
-        self.count(
-            at,
-            |seen| matches!(seen, Observation::MemberRefused { member: NodeId(3), objection } if *objection == expected),
-        )
+        self.count(at, |seen| {
+            matches!(
+                seen,
+                Observation::MemberRefused { member: NodeId(3), objection }
+                    if *objection == expected
+            )
+        })
     }
 
     #[track_caller]
@@ -164,14 +167,17 @@ fn more_starts_than_a_folder_remembers_are_no_slip() {
 
 #[test]
 fn damaged_or_missing_identity_files_are_no_slip() {
-    let damages: [fn(&mut Vec<u8>); 3] = [|bytes| bytes[20] ^= 1, |bytes| bytes.truncate(9), Vec::clear];
+    let damages: [fn(&mut Vec<u8>); 3] =
+        [|bytes| bytes[20] ^= 1, |bytes| bytes.truncate(9), Vec::clear];
     for files in [&["identity-a"][..], &["identity-b"], &["identity-a", "identity-b"]] {
         for damage in damages.map(Some).into_iter().chain([None]) {
             let mut cluster = Cluster::new(3);
             cluster.start(2);
             for file in files {
                 match damage {
-                    Some(damage) => damage(cluster.member(2).files.get_mut(&(*file).into()).unwrap()),
+                    Some(damage) => {
+                        damage(cluster.member(2).files.get_mut(&(*file).into()).unwrap())
+                    }
                     None => _ = cluster.member(2).files.remove(&(*file).into()).unwrap(),
                 }
             }
@@ -181,18 +187,25 @@ fn damaged_or_missing_identity_files_are_no_slip() {
     }
 }
 
-/// A disk may read from a wrong place once. The start then takes a new folder number, and the old one must not return.
+/// A disk may read from a wrong place once. The start then takes a new folder number, and the old
+/// one must not return.
 #[test]
 fn identity_files_that_one_start_cannot_read_are_no_slip() {
     let mut cluster = Cluster::new(3);
     cluster.start(2);
-    let flip = |cluster: &mut Cluster, file: &str| cluster.member(2).files.get_mut(&file.into()).unwrap()[20] ^= 1;
+    let flip = |cluster: &mut Cluster, file: &str| {
+        cluster.member(2).files.get_mut(&file.into()).unwrap()[20] ^= 1
+    };
     let files = ["identity-a", "identity-b"];
     files.into_iter().for_each(|file| flip(&mut cluster, file));
     let unreadable = cluster.member(2).files.clone();
     cluster.start(2);
     for file in files {
-        assert_ne!(cluster.member(2).files[&file.into()], unreadable[&file.into()], "{file} would be readable again");
+        assert_ne!(
+            cluster.member(2).files[&file.into()],
+            unreadable[&file.into()],
+            "{file} would be readable again"
+        );
     }
     cluster.start(2);
     cluster.assert_third_counts();
@@ -228,7 +241,10 @@ fn two_equal_identity_files_are_no_slip() {
 #[test]
 fn a_member_may_be_removed_emptied_and_added_again() {
     let mut cluster = Cluster::new(3);
-    assert!(matches!(cluster.ask(0, Request::Change(Change::default().without(NodeId(3)))), Some(Reply::Changed { .. })));
+    assert!(matches!(
+        cluster.ask(0, Request::Change(Change::default().without(NodeId(3)))),
+        Some(Reply::Changed { .. })
+    ));
     cluster.pass(1_000);
     cluster.start_with(2, Files::new());
     cluster.ask(0, Request::Change(Change::default().voter(NodeId(3))));

@@ -1,8 +1,9 @@
-//! A member is who it says it is: operator errors of operators and of disks lose no write. Messages and disks are moved by hand.
+//! A member is who it says it is: operator errors of operators and of disks lose no write. Messages
+//! and disks are moved by hand.
 
+mod bootstrap;
 mod digests;
 mod folders;
-mod bootstrap;
 mod renewal;
 mod tails;
 
@@ -43,7 +44,10 @@ impl Cluster {
         let mut cluster = Self { group: Group::new(voters), sequence: 0 };
         cluster.group.deliver();
         cluster.group.lead(0);
-        assert!(matches!(cluster.ask(0, Request::Register), Some(Reply::Registered { session: SessionId(2) })));
+        assert!(matches!(
+            cluster.ask(0, Request::Register),
+            Some(Reply::Registered { session: SessionId(2) })
+        ));
         assert!(cluster.write(0, "a"));
         cluster.pass(1_000);
         cluster
@@ -58,7 +62,8 @@ impl Cluster {
     }
 
     fn running(&self) -> impl Iterator<Item = usize> + '_ {
-        (0..self.group.members.len()).filter(|at| !self.group.is_down[*at] && self.group.members[*at].halted.is_none())
+        (0..self.group.members.len())
+            .filter(|at| !self.group.is_down[*at] && self.group.members[*at].halted.is_none())
     }
 
     /// Lets so many milliseconds pass.
@@ -66,8 +71,11 @@ impl Cluster {
         let end = self.group.members[0].boot.now.plus_ns(ms * MS);
         self.group.deliver();
         loop {
-            let deadlines = self.running().filter_map(|at| Some((self.group.members[at].node.deadline()?, at)));
-            let Some((_, at)) = deadlines.min().filter(|(deadline, _)| *deadline <= end) else { break };
+            let deadlines =
+                self.running().filter_map(|at| Some((self.group.members[at].node.deadline()?, at)));
+            let Some((_, at)) = deadlines.min().filter(|(deadline, _)| *deadline <= end) else {
+                break;
+            };
             self.group.wake(at);
         }
         self.group.members.iter_mut().for_each(|member| member.boot.now = end);
@@ -91,9 +99,13 @@ impl Cluster {
     /// Returns whether the command is acknowledged.
     fn write(&mut self, at: usize, text: &'static str) -> bool {
         self.sequence += 1;
-        let (session, sequence, command) = (SessionId(2), self.sequence, Bytes::from_static(text.as_bytes()));
+        let (session, sequence, command) =
+            (SessionId(2), self.sequence, Bytes::from_static(text.as_bytes()));
         matches!(
-            self.ask(at, Request::Command { session, sequence, first_outstanding: sequence, command }),
+            self.ask(
+                at,
+                Request::Command { session, sequence, first_outstanding: sequence, command }
+            ),
             Some(Reply::Applied { .. })
         )
     }
@@ -149,7 +161,8 @@ impl Cluster {
         assert!(self.write(0, "b"));
     }
 
-    /// Checks that nobody leads without the first member, and that the second one has all commands when the first is back.
+    /// Checks that nobody leads without the first member, and that the second one has all commands
+    /// when the first is back.
     #[track_caller]
     fn assert_waits_for_the_first(&mut self, commands: &str) {
         self.pass(5_000);

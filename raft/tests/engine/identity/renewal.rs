@@ -93,7 +93,10 @@ fn a_number_that_no_renewal_can_have_given_is_reported_and_changes_nothing() {
     cluster.start_third_as(70, Files::new());
     cluster.pass(10_000);
     assert_eq!(cluster.third_votes_as(), Some(0));
-    assert_eq!(cluster.count(0, |observation| matches!(observation, Observation::RenewalMissing { .. })), 1);
+    assert_eq!(
+        cluster.count(0, |observation| matches!(observation, Observation::RenewalMissing { .. })),
+        1
+    );
 }
 
 #[test]

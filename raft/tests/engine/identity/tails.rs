@@ -10,7 +10,12 @@ use super::Cluster;
 impl Cluster {
     /// Restarts a member without the last sector that its log has written.
     fn lose_last_sector(&mut self, at: usize) {
-        let (_, bytes) = self.member(at).files.iter_mut().rfind(|(file, _)| file.0.ends_with(".log")).expect("a segment");
+        let (_, bytes) = self
+            .member(at)
+            .files
+            .iter_mut()
+            .rfind(|(file, _)| file.0.ends_with(".log"))
+            .expect("a segment");
         let last = bytes.iter().rposition(|byte| *byte != 0).expect("a frame") / 512 * 512;
         bytes[last..last + 512].fill(0);
         self.start(at);
@@ -43,7 +48,8 @@ fn a_restart_without_a_loss_reports_none() {
 #[test]
 fn it_commits_only_what_it_has_compared_with_its_leader() {
     let mut cluster = Cluster::new(3);
-    cluster.group.loses = |message| [message.envelope.from, message.envelope.to].iter().any(|peer| peer.node.0 == 1);
+    cluster.group.loses =
+        |message| [message.envelope.from, message.envelope.to].iter().any(|peer| peer.node.0 == 1);
     assert!(!cluster.write(0, "never committed"));
     cluster.pass(1_000);
     cluster.group.loses = |_| false;
@@ -76,7 +82,9 @@ fn it_elects_nobody_before_it_is_told_of_its_loss() {
         cluster.write_past_the_second();
         cluster.pass(1_000);
         cluster.stop(0);
-        cluster.group.loses = |message| message.envelope.from.node.0 == 2 && matches!(message.body, Body::Greeting { .. });
+        cluster.group.loses = |message| {
+            message.envelope.from.node.0 == 2 && matches!(message.body, Body::Greeting { .. })
+        };
         // The third member hears only a greeting that says nothing about its new start.
         cluster.member(1).boot.entropy += 100;
         cluster.member(1).restart();

@@ -35,7 +35,13 @@ pub fn live(life: &mut Life, program: &[Do], crash_at: Option<usize>) -> Result<
 }
 
 /// Crashes after operation `first`, and then after each operation of the recovery that follows.
-fn crash_twice(options: Options, planted: Planted, program: &[Do], first: usize, draws: &mut Draws) -> Result<bool, String> {
+fn crash_twice(
+    options: Options,
+    planted: Planted,
+    program: &[Do],
+    first: usize,
+    draws: &mut Draws,
+) -> Result<bool, String> {
     let mut life = Life::new(options, planted);
     let ended = live(&mut life, program, Some(first))?;
     life.crash(draws);
@@ -43,7 +49,8 @@ fn crash_twice(options: Options, planted: Planted, program: &[Do], first: usize,
         let mut again = life.clone();
         let interrupted = again.boot(Some(second))?;
         again.lose_power(draws);
-        proceed(again, draws).map_err(|error| format!("crashes after {first} and {second}: {error}"))?;
+        proceed(again, draws)
+            .map_err(|error| format!("crashes after {first} and {second}: {error}"))?;
         if interrupted == Ended::Quiet {
             break;
         }
@@ -51,8 +58,9 @@ fn crash_twice(options: Options, planted: Planted, program: &[Do], first: usize,
     Ok(ended == Ended::Crashed)
 }
 
-/// Continues after crashes. One frame is torn at the same place as before, another one after a frame that is shorter than the lost
-/// one. At the end, everything that was acknowledged must be there.
+/// Continues after crashes. One frame is torn at the same place as before, another one after a
+/// frame that is shorter than the lost one. At the end, everything that was acknowledged must be
+/// there.
 pub fn proceed(mut life: Life, draws: &mut Draws) -> Result<(), String> {
     for (durable, torn) in [(vec![], 1_900), (vec![Do::Vote(Some(2))], 600)] {
         live(&mut life, &durable, None)?;
@@ -67,7 +75,12 @@ pub fn proceed(mut life: Life, draws: &mut Draws) -> Result<(), String> {
     if life.state() == expected { Ok(()) } else { Err("a quiet store forgot".into()) }
 }
 
-fn crash_everywhere(options: Options, planted: Planted, program: &[Do], seed: u64) -> Result<usize, String> {
+fn crash_everywhere(
+    options: Options,
+    planted: Planted,
+    program: &[Do],
+    seed: u64,
+) -> Result<usize, String> {
     let mut draws = Draws(seed);
     let mut first = 0;
     while crash_twice(options, planted, program, first, &mut draws)? {
@@ -101,7 +114,8 @@ proptest! {
     ) {
         let options = Options { preallocate, zero_ahead_bytes, ..options() };
         let crashes = crash_everywhere(options, Planted::default(), &program, seed);
-        prop_assert!(matches!(crashes, Ok(6..)), "{crashes:?}"); // creating the log takes six operations
+        // creating the log takes six operations
+        prop_assert!(matches!(crashes, Ok(6..)), "{crashes:?}");
     }
 }
 
@@ -153,9 +167,13 @@ fn the_model_notices_a_sync_that_is_skipped() {
 
 #[test]
 fn the_model_notices_a_folder_that_is_not_synced() {
-    let planted = Planted { lies: Lies { sync_dir: true, ..Lies::default() }, ..Planted::default() };
+    let planted =
+        Planted { lies: Lies { sync_dir: true, ..Lies::default() }, ..Planted::default() };
     let objection = objection(options(), planted).unwrap();
-    assert!(objection.contains("recovered") || objection.contains("expected it in the folder"), "{objection}");
+    assert!(
+        objection.contains("recovered") || objection.contains("expected it in the folder"),
+        "{objection}"
+    );
 }
 
 #[test]
@@ -164,7 +182,8 @@ fn the_model_notices_a_recovery_that_trusts_the_page_cache() {
     assert!(objection(options(), planted).is_some());
 }
 
-/// Two crashes at the same place. The second one tears a frame that is shorter than the remains of the first.
+/// Two crashes at the same place. The second one tears a frame that is shorter than the remains of
+/// the first.
 #[test]
 fn the_model_notices_what_a_torn_write_left() {
     let planted = Planted { no_zeros_at_boot: true, ..Planted::default() };
@@ -214,7 +233,8 @@ fn persist_term(wal: &mut Wal, seq: u64) {
 
 #[test]
 fn a_failed_operation_is_the_last() {
-    // A listing, five operations to create a segment, two to write and sync zeros if enabled, and one frame.
+    // A listing, five operations to create a segment, two to write and sync zeros if enabled, and
+    // one frame.
     for (options, all) in [(options(), 7), (zeroing(), 9)] {
         a_failed_operation_is_the_last_of(options, all);
     }
@@ -227,13 +247,29 @@ fn a_failed_operation_is_the_last_of(options: Options, all: usize) {
     for nth in 0..all {
         let (mut wal, events, ops, mut disk) = fail_at(options, nth);
         let failed = events.last();
-        assert!(matches!(failed, Some(StoreEvent::Failed(StoreError::Disk { error: DiskError::Io, .. }))), "{failed:?}");
+        assert!(
+            matches!(
+                failed,
+                Some(StoreEvent::Failed(StoreError::Disk { error: DiskError::Io, .. }))
+            ),
+            "{failed:?}"
+        );
         let is_frame = nth == all - 1;
-        assert_eq!(ops, nth + 1 + usize::from(is_frame), "nothing follows what failed, but that a frame is taken back");
+        assert_eq!(
+            ops,
+            nth + 1 + usize::from(is_frame),
+            "nothing follows what failed, but that a frame is taken back"
+        );
         let zeros = Ok(DiskReply::Bytes(Bytes::from(vec![0; 512])));
-        let read =
-            DiskOp::Read { file: disk.contents().last().map_or("".into(), |(file, _)| file.clone()), offset: 512, len: 512 };
-        assert!(!is_frame || disk.carry_out(&read) == zeros, "a process that starts on the same page cache finds no frame");
+        let read = DiskOp::Read {
+            file: disk.contents().last().map_or("".into(), |(file, _)| file.clone()),
+            offset: 512,
+            len: 512,
+        };
+        assert!(
+            !is_frame || disk.carry_out(&read) == zeros,
+            "a process that starts on the same page cache finds no frame"
+        );
         let mut out = Vec::new();
         persist_term(&mut wal, 2);
         wal.flush(&mut out);
@@ -281,7 +317,8 @@ fn what_is_queued_meanwhile_goes_into_one_frame() {
 #[test]
 fn a_batch_closes_before_it_grows_too_large() {
     let (mut wal, ..) = fail_at(options(), usize::MAX);
-    let payload = Payload::Command(Bytes::from(vec![7; 9 << 20])); // two do not fit into BATCH_BYTES
+    // two do not fit into BATCH_BYTES
+    let payload = Payload::Command(Bytes::from(vec![7; 9 << 20]));
     for index in 1..=3 {
         let entry = Entry { id: LogId::new(1, index), payload: payload.clone() };
         wal.persist(IoId { boot: BootNumber(1), seq: index + 1 }, Persist::Append([entry].into()));

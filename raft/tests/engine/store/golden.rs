@@ -1,4 +1,5 @@
-//! Version 1 of the format, as stored in `testdata/wal-v1`. Every later release must read these bytes.
+//! Version 1 of the format, as stored in `testdata/wal-v1`. Every later release must read these
+//! bytes.
 
 use std::sync::Arc;
 
@@ -10,10 +11,13 @@ use squall_raft::store::Identity;
 use squall_raft::store::format::{Cursor, FileHeader, SECTOR_BYTES, SegmentId};
 use squall_raft::store::reader::{Frame, Reader, Record, Step};
 use squall_raft::store::writer::FrameWriter;
-use squall_raft::types::{BootNumber, ClusterId, Incarnation, IoId, LogId, LogIndex, NodeId, Peer, Term};
+use squall_raft::types::{
+    BootNumber, ClusterId, Incarnation, IoId, LogId, LogIndex, NodeId, Peer, Term,
+};
 
 const NAME: &str = "wal-0000000000000001-0000000300000001.log";
-const FILE: &[u8] = include_bytes!("../../../testdata/wal-v1/wal-0000000000000001-0000000300000001.log");
+const FILE: &[u8] =
+    include_bytes!("../../../testdata/wal-v1/wal-0000000000000001-0000000300000001.log");
 
 fn header() -> FileHeader {
     let me = Peer { node: NodeId(2), incarnation: Incarnation(1) };
@@ -32,8 +36,16 @@ fn frames() -> Vec<(IoId, Vec<Persist>)> {
         (
             io(3, 4),
             vec![
-                Persist::Append([entry(1, 1, Payload::Configuration(Arc::new(voters))), entry(1, 2, Payload::Noop)].into()),
-                Persist::Append([entry(1, 3, Payload::Command(Bytes::from_static(b"put x 1")))].into()),
+                Persist::Append(
+                    [
+                        entry(1, 1, Payload::Configuration(Arc::new(voters))),
+                        entry(1, 2, Payload::Noop),
+                    ]
+                    .into(),
+                ),
+                Persist::Append(
+                    [entry(1, 3, Payload::Command(Bytes::from_static(b"put x 1")))].into(),
+                ),
                 Persist::Append([entry(1, 4, Payload::Command(Bytes::from(long)))].into()),
             ],
         ),
@@ -80,7 +92,9 @@ fn the_golden_file_is_read() {
     let mut read: Vec<Frame> = Vec::new();
     while reader.offset() < FILE.len() as u64 {
         let rest = &FILE[usize::try_from(reader.offset()).unwrap()..];
-        let Step::Complete(frame) = reader.next(rest) else { panic!("frame {} is intact", read.len()) };
+        let Step::Complete(frame) = reader.next(rest) else {
+            panic!("frame {} is intact", read.len())
+        };
         read.push(frame);
     }
     let expected = frames();
@@ -99,18 +113,34 @@ fn the_golden_file_is_written() {
 #[test]
 fn fields_lie_where_the_table_says() {
     assert_eq!(&FILE[..8], b"SQUALWAL");
-    assert_eq!((&FILE[8..12], &FILE[12..16]), (&[1, 0, 0, 0][..], &[0, 2, 0, 0][..]), "version, sector");
-    assert_eq!((FILE[24], FILE[32], FILE[40], FILE[64]), (2, 1, 1, 1), "node, incarnation, base index, first frame");
+    assert_eq!(
+        (&FILE[8..12], &FILE[12..16]),
+        (&[1, 0, 0, 0][..], &[0, 2, 0, 0][..]),
+        "version, sector"
+    );
+    assert_eq!(
+        (FILE[24], FILE[32], FILE[40], FILE[64]),
+        (2, 1, 1, 1),
+        "node, incarnation, base index, first frame"
+    );
     let checksum = |bytes: &[u8]| crc32c::crc32c(bytes).to_le_bytes();
     assert_eq!(FILE[508..512], checksum(&FILE[..508]));
 
     let frame = &FILE[512..1024];
     let seed = u32::from_le_bytes(FILE[508..512].try_into().unwrap());
-    assert_eq!((&frame[..4], frame[8], frame[20]), (&b"SQFR"[..], 1, 1), "magic, sequence number, records");
+    assert_eq!(
+        (&frame[..4], frame[8], frame[20]),
+        (&b"SQFR"[..], 1, 1),
+        "magic, sequence number, records"
+    );
     assert_eq!(frame[4..8], crc32c::crc32c_append(seed, &frame[8..64]).to_le_bytes());
     assert_eq!(frame[48..52], checksum(&frame[64..96]), "all record headers");
     let record = &frame[64..96];
-    assert_eq!((record[4], record[5], record[16], record[24]), (1, 1, 2, 1), "hard state with a vote for 2 in term 1");
+    assert_eq!(
+        (record[4], record[5], record[16], record[24]),
+        (1, 1, 2, 1),
+        "hard state with a vote for 2 in term 1"
+    );
     assert_eq!(record[..4], checksum(&record[4..]));
     let stamp = crc32c::crc32c_append(seed, &[1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0]).to_le_bytes();
     assert_eq!(frame[508..], stamp, "of sequence number 1 behind chain 0");

@@ -1,7 +1,8 @@
-//! Folders of version 1 with several segments, as stored in `testdata`. Every later release must read them, and version 1 must
-//! write the same bytes.
+//! Folders of version 1 with several segments, as stored in `testdata`. Every later release must
+//! read them, and version 1 must write the same bytes.
 //!
-//! `UPDATE=1` writes a missing folder. An existing one is never overwritten, because another layout needs another version.
+//! `UPDATE=1` writes a missing folder. An existing one is never overwritten, because another layout
+//! needs another version.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -17,7 +18,9 @@ use squall_raft::store::reader::{Frame, Reader, Step};
 use squall_raft::store::snapshot::SnapshotHeader;
 use squall_raft::store::wal::Wal;
 use squall_raft::store::{Identity, Options, Recovered, StoreEvent};
-use squall_raft::types::{BootNumber, ClusterId, Incarnation, IoId, LogId, LogIndex, NodeId, Peer, Term};
+use squall_raft::types::{
+    BootNumber, ClusterId, Incarnation, IoId, LogId, LogIndex, NodeId, Peer, Term,
+};
 
 use crate::disk::{Disk, Draws};
 
@@ -89,7 +92,8 @@ impl Store {
 }
 
 fn command(term: u64, index: u64, size: usize) -> Entry {
-    let bytes: Vec<u8> = (0..=255).cycle().skip(usize::try_from(index).expect("a short log")).take(size).collect();
+    let bytes: Vec<u8> =
+        (0..=255).cycle().skip(usize::try_from(index).expect("a short log")).take(size).collect();
     Entry { id: LogId::new(term, index), payload: Payload::Command(Bytes::from(bytes)) }
 }
 
@@ -101,7 +105,8 @@ fn voted(term: u64, vote: Option<u64>) -> Persist {
     Persist::HardState(HardState { term: Term(term), vote: vote.map(NodeId) })
 }
 
-/// Every kind of record, rotations, a truncation across a segment boundary, and a purge that removes the first segments.
+/// Every kind of record, rotations, a truncation across a segment boundary, and a purge that
+/// removes the first segments.
 fn written(preallocate: bool) -> Store {
     written_beside(preallocate, Bytes::new())
 }
@@ -165,7 +170,9 @@ fn golden(name: &str, written: &Files) -> Files {
 /// Reads a golden folder and checks that today's code writes the same.
 fn read(name: &str, written: &Files) -> (Recovered, Files) {
     let files = golden(name, written);
-    let names = |files: &Files| files.iter().map(|(name, content)| (name.clone(), content.len())).collect::<Vec<_>>();
+    let names = |files: &Files| {
+        files.iter().map(|(name, content)| (name.clone(), content.len())).collect::<Vec<_>>()
+    };
     assert_eq!(names(&files), names(written), "{name}");
     assert!(files == *written, "{name}: version 1 has changed: add a version instead");
     let disk = Disk::holding(files.iter().map(|(name, content)| (name, content.clone())));
@@ -184,9 +191,12 @@ fn content(recovered: &Recovered) -> (HardState, LogId, Vec<ReadEntry>) {
 }
 
 fn frames(content: &[u8]) -> Vec<Frame> {
-    let header = FileHeader::decode(content.first_chunk::<SECTOR_BYTES>().expect("a header")).expect("an intact header");
+    let header = FileHeader::decode(content.first_chunk::<SECTOR_BYTES>().expect("a header"))
+        .expect("an intact header");
     let (mut reader, mut frames) = (Reader::new(&header), Vec::new());
-    let at = |reader: &Reader| usize::try_from(reader.offset()).expect("a small file").min(content.len());
+    let at = |reader: &Reader| {
+        usize::try_from(reader.offset()).expect("a small file").min(content.len())
+    };
     while let Step::Complete(frame) = reader.next(&content[at(&reader)..]) {
         frames.push(frame);
     }
@@ -198,7 +208,11 @@ fn several_segments_are_read_and_written() {
     for (name, preallocate) in [("wal-v1-segments", false), ("wal-v1-preallocated", true)] {
         let written = written(preallocate).disk.contents();
         let (recovered, after) = read(name, &written);
-        assert_eq!((recovered.segments, recovered.frames, recovered.torn_bytes), (written.len() as u64, 6, 0), "{name}");
+        assert_eq!(
+            (recovered.segments, recovered.frames, recovered.torn_bytes),
+            (written.len() as u64, 6, 0),
+            "{name}"
+        );
         assert!(written.len() >= 3, "{name} has {} segments", written.len());
         assert_eq!(content(&recovered), expected(), "{name}");
         assert!(after == written, "{name}: nothing had to be repaired");
@@ -209,7 +223,12 @@ fn several_segments_are_read_and_written() {
 #[test]
 fn a_log_names_the_snapshot_that_has_its_head() {
     let members = Configuration::of_voters((1..=70).map(NodeId)).expect("voters");
-    let header = SnapshotHeader { cluster: options(false).identity.cluster, last: LogId::new(3, 6), hash: 7, members };
+    let header = SnapshotHeader {
+        cluster: options(false).identity.cluster,
+        last: LogId::new(3, 6),
+        hash: 7,
+        members,
+    };
     let written = written_beside(false, header.encode().into()).disk.contents();
     let (recovered, _) = read("wal-v1-snapshot", &written);
     assert_eq!(content(&recovered), expected());
@@ -222,11 +241,14 @@ fn a_torn_tail_is_read_and_cut_off() {
     let mut store = written(true);
     store.persist([voted(4, Some(2)), append([command(4, 9, 1_000)])]);
     let whole = store.disk.contents();
-    let (_, DiskOp::WriteSync { file, offset, bytes }) = store.out[0].clone() else { panic!("a frame is on its way") };
+    let (_, DiskOp::WriteSync { file, offset, bytes }) = store.out[0].clone() else {
+        panic!("a frame is on its way")
+    };
     let mut torn = bytes.to_vec();
     torn[SECTOR_BYTES..2 * SECTOR_BYTES].fill(0);
     let mut written = whole.clone();
-    let (_, newest) = written.iter_mut().find(|(name, _)| *name == file).expect("the newest segment");
+    let (_, newest) =
+        written.iter_mut().find(|(name, _)| *name == file).expect("the newest segment");
     let offset = usize::try_from(offset).expect("a small file");
     newest[offset..offset + torn.len()].copy_from_slice(&torn);
     let (recovered, after) = read("wal-v1-torn-tail", &written);
@@ -239,7 +261,9 @@ fn a_torn_tail_is_read_and_cut_off() {
 #[test]
 fn a_damaged_payload_is_read_and_left() {
     let mut written = written(false).disk.contents();
-    let holds = |frame: &Frame| frame.records.iter().any(|record| format!("{record:?}").contains("index: LogIndex(6)"));
+    let holds = |frame: &Frame| {
+        frame.records.iter().any(|record| format!("{record:?}").contains("index: LogIndex(6)"))
+    };
     let newest_first = written.iter_mut().rev();
     let found = newest_first.flat_map(|(_, content)| {
         let at = frames(content).iter().find(|frame| holds(frame)).map(|frame| frame.offset);
@@ -254,7 +278,8 @@ fn a_damaged_payload_is_read_and_left() {
     assert!(after == written, "what is damaged is left as it is");
 }
 
-/// An earlier release relied on a sync of the data that it found. It may have left the last frame only in the page cache.
+/// An earlier release relied on a sync of the data that it found. It may have left the last frame
+/// only in the page cache.
 #[test]
 fn what_an_earlier_release_has_left_in_the_page_cache_alone_is_made_durable() {
     for (name, preallocate) in [("wal-v1-segments", false), ("wal-v1-preallocated", true)] {

@@ -1,4 +1,5 @@
-//! Inspection of a folder: a walk finds the frames of each segment, and a dry run predicts the recovery.
+//! Inspection of a folder: a walk finds the frames of each segment, and a dry run predicts the
+//! recovery.
 
 use proptest::prelude::*;
 use squall_raft::log_view::View;
@@ -42,7 +43,9 @@ fn an_intact_segment_is_a_header_and_its_frames() {
         for (name, content) in sample.files() {
             let found = walk(content);
             let expected: Vec<_> = frames(content).into_iter().map(Found::Frame).collect();
-            assert!(matches!(found[0], Found::Header(header) if header.segment.file_name() == *name));
+            assert!(
+                matches!(found[0], Found::Header(header) if header.segment.file_name() == *name)
+            );
             assert_eq!(found[1..], expected, "{name}");
         }
     }
@@ -60,14 +63,27 @@ fn frames_behind_a_lost_sector_are_found() {
                 let at = small(frame.offset);
                 lost[at..at + 512].fill(fill);
                 let found = walk(&lost);
-                let seen: Vec<_> =
-                    found.iter().filter_map(|what| if let Found::Frame(frame) = what { Some(frame) } else { None }).collect();
-                let rest: Vec<_> = whole.iter().filter(|other| other.offset != frame.offset).collect();
+                let seen: Vec<_> = found
+                    .iter()
+                    .filter_map(
+                        |what| if let Found::Frame(frame) = what { Some(frame) } else { None },
+                    )
+                    .collect();
+                let rest: Vec<_> =
+                    whole.iter().filter(|other| other.offset != frame.offset).collect();
                 assert_eq!(seen, rest, "{name} at {at}");
-                let places: Vec<_> =
-                    found.iter().filter(|what| matches!(what, Found::Bytes(place) if place.offset == frame.offset)).collect();
+                let places: Vec<_> = found
+                    .iter()
+                    .filter(
+                        |what| matches!(what, Found::Bytes(place) if place.offset == frame.offset),
+                    )
+                    .collect();
                 let is_last = frame.offset == whole[whole.len() - 1].offset;
-                assert_eq!(places.len(), usize::from(!(is_last && fill == 0 && frame.len == 512)), "{name} at {at}: {found:?}");
+                assert_eq!(
+                    places.len(),
+                    usize::from(!(is_last && fill == 0 && frame.len == 512)),
+                    "{name} at {at}: {found:?}"
+                );
             }
         }
     }
@@ -84,7 +100,9 @@ fn a_damaged_payload_changes_no_other_finding() {
             rotten[small(payload.start)] ^= 1;
             let mut found = walk(&rotten);
             let damaged = std::mem::replace(&mut found[at], intact[at].clone());
-            assert!(matches!(damaged, Found::Frame(seen) if (seen.offset, seen.damaged) == (frame.offset, 1)));
+            assert!(matches!(
+                damaged, Found::Frame(seen) if (seen.offset, seen.damaged) == (frame.offset, 1)
+            ));
             assert_eq!(found, intact, "{name} at {}", payload.start);
             followed += usize::from(at + 1 < found.len());
         }
@@ -113,10 +131,20 @@ fn compare(files: &Files) -> Result<(), TestCaseError> {
             return Ok(());
         }
         (Ok(found), Ok(forecast)) => (found, forecast),
-        (found, forecast) => return Err(TestCaseError::fail(format!("found {found:?}, foretold {forecast:?}"))),
+        (found, forecast) => {
+            return Err(TestCaseError::fail(format!("found {found:?}, foretold {forecast:?}")));
+        }
     };
-    let damaged: Vec<_> = found.log.iter().filter(|(_, payload)| matches!(payload, View::Damaged(_))).map(|(id, _)| id).collect();
-    prop_assert_eq!((found.hard_state, found.purged, damaged), (forecast.hard_state, forecast.purged, forecast.damaged));
+    let damaged: Vec<_> = found
+        .log
+        .iter()
+        .filter(|(_, payload)| matches!(payload, View::Damaged(_)))
+        .map(|(id, _)| id)
+        .collect();
+    prop_assert_eq!(
+        (found.hard_state, found.purged, damaged),
+        (forecast.hard_state, forecast.purged, forecast.damaged)
+    );
     prop_assert_eq!(
         (found.log.len() as u64, found.frames, found.torn_bytes),
         (forecast.entries, forecast.frames, forecast.torn_bytes)
@@ -142,15 +170,20 @@ proptest! {
     ) {
         let sample = Sample::live(preallocate, &program);
         for harm in harms {
-            let changed = harm.iter().fold(sample.files().clone(), |files, harm| harm.strike(&files, &sample));
+            let changed = harm.iter()
+                .fold(sample.files().clone(), |files, harm| harm.strike(&files, &sample));
             compare(&changed)?;
             changed.iter().for_each(|(_, content)| _ = walk(content));
         }
     }
 
     #[test]
-    fn any_bytes_are_walked_through(content in proptest::collection::vec(any::<u8>(), 0..5_000), behind_a_log in any::<bool>()) {
-        let content = if behind_a_log { [Sample::live(false, &program()).newest().1, &content[..]].concat() } else { content };
+    fn any_bytes_are_walked_through(
+        content in proptest::collection::vec(any::<u8>(), 0..5_000), behind_a_log in any::<bool>()
+    ) {
+        let content = if behind_a_log {
+            [Sample::live(false, &program()).newest().1, &content[..]].concat()
+        } else { content };
         walk(&content);
     }
 }

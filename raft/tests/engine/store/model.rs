@@ -32,8 +32,12 @@ impl State {
     fn apply(&mut self, what: &Value) {
         match what {
             Value::Persist(Persist::HardState(state)) => self.hard_state = *state,
-            Value::Persist(Persist::Append(entries)) => self.entries.extend(entries.iter().cloned()),
-            Value::Persist(Persist::Truncate { last }) => self.entries.truncate(count(last.0 - self.purged.0)),
+            Value::Persist(Persist::Append(entries)) => {
+                self.entries.extend(entries.iter().cloned())
+            }
+            Value::Persist(Persist::Truncate { last }) => {
+                self.entries.truncate(count(last.0 - self.purged.0))
+            }
             Value::Purge(through) => {
                 self.entries.drain(..count(through.index.0 - self.purged.0));
                 self.purged = through.index;
@@ -50,7 +54,8 @@ impl State {
             };
             id == entry.id && is_payload
         };
-        (self.hard_state, self.purged, self.last()) == (found.hard_state, found.purged.index, found.log.last().index)
+        (self.hard_state, self.purged, self.last())
+            == (found.hard_state, found.purged.index, found.log.last().index)
             && found.log.iter().zip(&self.entries).all(is_same)
     }
 
@@ -78,7 +83,8 @@ pub enum Do {
     Complete,
 }
 
-/// Steps that are skipped although the store is told that they were done. The model must notice each of them.
+/// Steps that are skipped although the store is told that they were done. The model must notice
+/// each of them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Planted {
     pub lies: Lies,
@@ -116,20 +122,27 @@ impl History {
 
     fn acknowledge(&mut self, id: IoId) {
         let count = self.stream.iter().take_while(|(io, _)| *io <= id).count();
-        self.durable = self.frames.iter().take_while(|end| **end <= count).count().max(self.durable);
+        self.durable =
+            self.frames.iter().take_while(|end| **end <= count).count().max(self.durable);
     }
 
-    /// A recovered state must equal the state after some frame, and no earlier one than the last acknowledged. For evicted
-    /// payloads, only the length is compared.
+    /// A recovered state must equal the state after some frame, and no earlier one than the last
+    /// acknowledged. For evicted payloads, only the length is compared.
     fn check(&self, found: &Recovered) -> Result<State, String> {
         let allowed = &self.frames[self.durable - 1..];
-        if let Some(state) = allowed.iter().map(|count| self.state_after(*count)).find(|state| state.is_recovered_in(found)) {
+        if let Some(state) = allowed
+            .iter()
+            .map(|count| self.state_after(*count))
+            .find(|state| state.is_recovered_in(found))
+        {
             return Ok(state);
         }
-        let entries = |state: &State| state.entries.iter().map(|entry| entry.id).collect::<Vec<_>>();
+        let entries =
+            |state: &State| state.entries.iter().map(|entry| entry.id).collect::<Vec<_>>();
         let most = self.state_after(self.stream.len());
         Err(format!(
-            "recovered {:?} {:?}, expected the state after {} to {} of the values that lead to {:?} {:?}",
+            "recovered {:?} {:?}, expected the state after {} to {} of the values that lead to \
+             {:?} {:?}",
             found.hard_state,
             found.log,
             allowed[0],
@@ -205,7 +218,8 @@ impl Life {
         self.history.state_after(self.history.stream.len())
     }
 
-    /// Boots and recovers. Crashes once `crash_at` operations have run, counted since the first boot.
+    /// Boots and recovers. Crashes once `crash_at` operations have run, counted since the first
+    /// boot.
     pub fn boot(&mut self, crash_at: Option<usize>) -> Result<Ended, String> {
         self.boot += 1;
         self.next_io = 0;
@@ -246,7 +260,8 @@ impl Life {
                 self.append(&state, payloads);
             }
             Do::Configure(voters) => {
-                let configuration = Configuration::of_voters((1..=voters % 7 + 1).map(NodeId)).expect("1 to 7 voters");
+                let configuration = Configuration::of_voters((1..=voters % 7 + 1).map(NodeId))
+                    .expect("1 to 7 voters");
                 self.append(&state, vec![Payload::Configuration(configuration.into())]);
             }
             Do::Truncate(back) => {
@@ -258,7 +273,11 @@ impl Life {
                 if let Some(last) = purged.checked_sub(1).map(|at| state.entries[at].id) {
                     let id = self.next_id();
                     // The snapshot's record is longer than a sector.
-                    self.wal.as_mut().expect("running").publish(id, last, Bytes::from_static(&[7; 600]));
+                    self.wal.as_mut().expect("running").publish(
+                        id,
+                        last,
+                        Bytes::from_static(&[7; 600]),
+                    );
                     self.history.stream.push((id, Value::Purge(last)));
                 }
             }
@@ -317,8 +336,9 @@ impl Life {
     fn append(&mut self, state: &State, payloads: Vec<Payload>) {
         let term = state.hard_state.term;
         let entries = (state.last().0 + 1..).zip(payloads);
-        let entries: Vec<Entry> =
-            entries.map(|(index, payload)| Entry { id: LogId { term, index: LogIndex(index) }, payload }).collect();
+        let entries: Vec<Entry> = entries
+            .map(|(index, payload)| Entry { id: LogId { term, index: LogIndex(index) }, payload })
+            .collect();
         self.persist(Persist::Append(entries.into()));
     }
 
@@ -354,7 +374,8 @@ impl Life {
         self.note_frame();
     }
 
-    /// Records the last value in the frame that is being written, if there is one. The frame's header names it.
+    /// Records the last value in the frame that is being written, if there is one. The frame's
+    /// header names it.
     fn note_frame(&mut self) {
         let is_read = |what: &DiskOp| matches!(what, DiskOp::Read { .. });
         let mut others = self.in_flight.iter().filter(|(_, what)| !is_read(what));
@@ -384,7 +405,8 @@ impl Life {
                 return Ok(Ended::Crashed);
             }
         }
-        let result = if self.is_spared(&what) { Ok(DiskReply::Done) } else { self.disk.carry_out(&what) };
+        let result =
+            if self.is_spared(&what) { Ok(DiskReply::Done) } else { self.disk.carry_out(&what) };
         self.has_failed |= result.is_err();
         self.ops += 1;
         if crash_at == Some(self.ops) {
@@ -406,7 +428,9 @@ impl Life {
                 self.recovered(&recovered)?;
                 self.durable_entries().iter().try_for_each(|entry| self.read_back(entry))?;
             }
-            Some(StoreEvent::Fetched(entries)) => return Err(format!("nobody asked for {entries:?}")),
+            Some(StoreEvent::Fetched(entries)) => {
+                return Err(format!("nobody asked for {entries:?}"));
+            }
             Some(StoreEvent::Failed(_)) if self.has_failed => return Ok(Ended::Crashed),
             Some(StoreEvent::Failed(error)) => return Err(format!("the store failed: {error}")),
         }
@@ -414,27 +438,38 @@ impl Life {
     }
 
     fn recovered(&mut self, recovered: &Recovered) -> Result<(), String> {
-        let kept = |(_, payload)| if let View::Ready(payload) = payload { Payload::len_bytes(payload) } else { 0 };
+        let kept = |(_, payload)| {
+            if let View::Ready(payload) = payload { Payload::len_bytes(payload) } else { 0 }
+        };
         let in_memory: u64 = recovered.log.iter().map(kept).sum();
         if in_memory > CACHE_BYTES {
-            return Err(format!("recovered payloads of {in_memory} bytes, expected at most {CACHE_BYTES}"));
+            return Err(format!(
+                "recovered payloads of {in_memory} bytes, expected at most {CACHE_BYTES}"
+            ));
         }
         self.history = History::starting_from(self.history.check(recovered)?);
         Ok(())
     }
 
-    /// The durable entries that were neither truncated nor purged since. Terms may repeat in this model, so a new entry may
-    /// have the id of a truncated one.
+    /// The durable entries that were neither truncated nor purged since. Terms may repeat in this
+    /// model, so a new entry may have the id of a truncated one.
     fn durable_entries(&self) -> Vec<Entry> {
         let durable = self.history.frames[self.history.durable - 1];
         let truncated = |(_, what): &(IoId, Value)| match what {
             Value::Persist(Persist::Truncate { last }) => Some(*last),
             _ => None,
         };
-        let kept = self.history.stream[durable..].iter().filter_map(truncated).min().unwrap_or(LogIndex(u64::MAX));
+        let kept = self.history.stream[durable..]
+            .iter()
+            .filter_map(truncated)
+            .min()
+            .unwrap_or(LogIndex(u64::MAX));
         let purged = self.state().purged;
         let entries = self.history.state_after(durable).entries;
-        entries.into_iter().filter(|entry| purged < entry.id.index && entry.id.index <= kept).collect()
+        entries
+            .into_iter()
+            .filter(|entry| purged < entry.id.index && entry.id.index <= kept)
+            .collect()
     }
 
     /// Reads an entry back from the disk, with a copy of the store.
@@ -446,8 +481,16 @@ impl Life {
         let read = ops.into_iter().find(|(_, what)| matches!(what, DiskOp::Read { .. }));
         let (op, what) = read.ok_or_else(|| format!("entry {} is not read", entry.id))?;
         let event = wal.disk_done(op, self.disk.carry_out(&what), &mut Vec::new());
-        let Some(StoreEvent::Fetched(found)) = event else { return Err(format!("entry {} came back as {event:?}", entry.id)) };
-        let is_same = |found: &StoredEntry| found.id == entry.id && found.payload.as_ref() == Some(&entry.payload);
-        if found.iter().any(is_same) { Ok(()) } else { Err(format!("entry {} came back among {found:?}", entry.id)) }
+        let Some(StoreEvent::Fetched(found)) = event else {
+            return Err(format!("entry {} came back as {event:?}", entry.id));
+        };
+        let is_same = |found: &StoredEntry| {
+            found.id == entry.id && found.payload.as_ref() == Some(&entry.payload)
+        };
+        if found.iter().any(is_same) {
+            Ok(())
+        } else {
+            Err(format!("entry {} came back among {found:?}", entry.id))
+        }
     }
 }

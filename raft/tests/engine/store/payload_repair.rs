@@ -35,12 +35,17 @@ impl Log {
         let wal = Wal::boot(options(), BootNumber(boot), &mut in_flight);
         let mut log = Self { wal, disk, in_flight, events: Vec::new() };
         log.work(|_, disk, op| Some(disk.carry_out(op)));
-        let Some(StoreEvent::Recovered(recovered)) = log.events.pop() else { panic!("{:?}", log.events) };
+        let Some(StoreEvent::Recovered(recovered)) = log.events.pop() else {
+            panic!("{:?}", log.events)
+        };
         (log, recovered)
     }
 
     /// Carries out all operations, by number, until `end` has no result for one.
-    fn work(&mut self, mut end: impl FnMut(usize, &mut Disk, &DiskOp) -> Option<Result<DiskReply, DiskError>>) {
+    fn work(
+        &mut self,
+        mut end: impl FnMut(usize, &mut Disk, &DiskOp) -> Option<Result<DiskReply, DiskError>>,
+    ) {
         for nth in 0.. {
             self.wal.flush(&mut self.in_flight);
             if self.in_flight.is_empty() {
@@ -53,7 +58,10 @@ impl Log {
     }
 
     fn append(&mut self, index: u64) {
-        self.wal.persist(IoId { boot: BootNumber(1), seq: index }, Persist::Append([entry(index)].into()));
+        self.wal.persist(
+            IoId { boot: BootNumber(1), seq: index },
+            Persist::Append([entry(index)].into()),
+        );
         self.work(|_, disk, op| Some(disk.carry_out(op)));
     }
 }
@@ -67,12 +75,15 @@ fn damaged(indexes: &[u64]) -> (Disk, Disk) {
     for index in indexes {
         let fill = u8::try_from(*index).expect("a short log");
         let payload = rotten.iter_mut().find_map(|(_, bytes)| {
-            let at = bytes.windows(400).position(|window| window.iter().all(|byte| *byte == fill))?;
+            let at =
+                bytes.windows(400).position(|window| window.iter().all(|byte| *byte == fill))?;
             bytes.get_mut(at + 7)
         });
         *payload.expect("it is there") ^= 0x10;
     }
-    let on_disk = |files: &[_]| Disk::holding(files.iter().map(|(name, bytes): &(_, Vec<u8>)| (name, bytes.clone())));
+    let on_disk = |files: &[_]| {
+        Disk::holding(files.iter().map(|(name, bytes): &(_, Vec<u8>)| (name, bytes.clone())))
+    };
     (on_disk(&whole), on_disk(&rotten))
 }
 
@@ -95,7 +106,8 @@ fn a_damaged_seal_is_made_anew() {
     let seal = first.iter().rposition(|byte| *byte != 0).unwrap() / 512 * 512;
     first[seal + 9] ^= 1;
 
-    let (mut log, _) = Log::boot(Disk::holding(files.iter().map(|(name, bytes)| (name, bytes.clone()))), 2);
+    let (mut log, _) =
+        Log::boot(Disk::holding(files.iter().map(|(name, bytes)| (name, bytes.clone()))), 2);
     log.wal.mend(vec![entry(2)]);
     log.work(|_, disk, op| Some(disk.carry_out(op)));
     assert!(segments(&log.disk) == segments(&whole));
@@ -110,7 +122,9 @@ fn every_segment_becomes_what_it_was() {
     log.wal.mend([2, 3, 11, 20].map(entry).into());
     log.work(|_, disk, op| Some(disk.carry_out(op)));
     let repaired = |event: &StoreEvent| match event {
-        StoreEvent::Fetched(entries) => entries.iter().map(|entry| entry.id.index.0).collect::<Vec<_>>(),
+        StoreEvent::Fetched(entries) => {
+            entries.iter().map(|entry| entry.id.index.0).collect::<Vec<_>>()
+        }
         other => panic!("{other:?}"),
     };
     assert_eq!(log.events.iter().flat_map(repaired).collect::<Vec<_>>(), [2, 3, 11, 20]);
@@ -133,8 +147,12 @@ fn nothing_changes_before_all_payloads_of_a_segment_are_there_and_right() {
     for (third, in_the_way) in [(None, 3), (Some(wrong), 2), (Some(short), 2), (Some(later), 3)] {
         log.wal.mend([entry(2)].into_iter().chain(third).collect());
         log.work(|_, disk, op| Some(disk.carry_out(op)));
-        let damaged = StoreEvent::Fetched(vec![StoredEntry { id: entry(in_the_way).id, payload: None }]);
-        assert_eq!((segments(&log.disk), std::mem::take(&mut log.events)), (before.clone(), vec![damaged]));
+        let damaged =
+            StoreEvent::Fetched(vec![StoredEntry { id: entry(in_the_way).id, payload: None }]);
+        assert_eq!(
+            (segments(&log.disk), std::mem::take(&mut log.events)),
+            (before.clone(), vec![damaged])
+        );
     }
     log.wal.mend(vec![entry(3)]);
     log.work(|_, disk, op| Some(disk.carry_out(op)));
@@ -161,7 +179,11 @@ fn a_repair_may_fail_or_end_at_any_point() {
             // The name of a new segment may be lost with that of the repaired one.
             assert!(matches!(log.events[..], [StoreEvent::Failed(_)]), "{:?}", log.events);
         } else {
-            assert_eq!(std::mem::take(&mut log.events), told(None), "after a failure of operation {nth}");
+            assert_eq!(
+                std::mem::take(&mut log.events),
+                told(None),
+                "after a failure of operation {nth}"
+            );
             log.wal.mend(vec![entry(5)]);
             let mut is_synced = false;
             log.work(|_, disk, op| {
@@ -180,7 +202,10 @@ fn a_repair_may_fail_or_end_at_any_point() {
             log.work(|at, disk, op| (at <= nth).then(|| disk.carry_out(op)));
             log.disk.lose_power(&mut Draws(seed));
             let (_, recovered) = Log::boot(log.disk, 3);
-            assert!([&[5][..], &[]].contains(&&lost(&recovered)[..]), "power loss {seed} after operation {nth}");
+            assert!(
+                [&[5][..], &[]].contains(&&lost(&recovered)[..]),
+                "power loss {seed} after operation {nth}"
+            );
             assert_eq!(recovered.log.last(), LogId::new(1, 20));
         }
     }
@@ -201,17 +226,22 @@ fn a_damaged_entry_that_another_one_has_replaced_does_no_harm() {
     let mut files = log.disk.contents();
     for fill in [2, 9] {
         let bytes = &mut files[0].1;
-        let at = bytes.windows(400).position(|window| window.iter().all(|byte| *byte == fill)).expect("it is there");
+        let at = bytes
+            .windows(400)
+            .position(|window| window.iter().all(|byte| *byte == fill))
+            .expect("it is there");
         bytes[at] = 0;
     }
-    let (mut log, recovered) = Log::boot(Disk::holding(files.iter().map(|(name, bytes)| (name, bytes.clone()))), 2);
+    let (mut log, recovered) =
+        Log::boot(Disk::holding(files.iter().map(|(name, bytes)| (name, bytes.clone()))), 2);
     assert_eq!(lost(&recovered), [2]);
     log.wal.mend(vec![other]);
     log.work(|_, disk, op| Some(disk.carry_out(op)));
     assert_eq!(lost(&Log::boot(log.disk, 3).1), []);
 }
 
-/// The request waits behind another read. Meanwhile a leader's snapshot replaces the log, and its segments are removed.
+/// The request waits behind another read. Meanwhile a leader's snapshot replaces the log, and its
+/// segments are removed.
 #[test]
 fn an_entry_that_was_truncated_is_not_read_back() {
     let (mut log, _) = Log::boot(damaged(&[]).0, 2);

@@ -1,4 +1,5 @@
-//! Reading during recovery: each byte of the frames is read once, one piece ahead, and the newest payloads stay in memory.
+//! Reading during recovery: each byte of the frames is read once, one piece ahead, and the newest
+//! payloads stay in memory.
 
 use bytes::Bytes;
 use squall_raft::entry::{Entry, HardState, Payload, Persist};
@@ -30,7 +31,10 @@ fn boot(
     let mut in_flight: Vec<(OpId, DiskOp)> = Vec::new();
     let mut wal = Wal::boot(options, BootNumber(boot), &mut in_flight);
     loop {
-        assert!((1..=3).contains(&in_flight.len()), "one piece ahead, and one that was foretold in vain: {in_flight:?}");
+        assert!(
+            (1..=3).contains(&in_flight.len()),
+            "one piece ahead, and one that was foretold in vain: {in_flight:?}"
+        );
         let at = match order {
             Order::AsAsked => 0,
             Order::Reversed => in_flight.len() - 1,
@@ -54,9 +58,13 @@ fn write(options: Options, sizes: impl IntoIterator<Item = usize>) -> (Disk, Vec
     let mut entries = Vec::new();
     let mut in_flight = Vec::new();
     for (index, size) in (1..).zip(sizes) {
-        let payload = Payload::Command(Bytes::from(vec![u8::try_from(index % 251).expect("small"); size]));
+        let payload =
+            Payload::Command(Bytes::from(vec![u8::try_from(index % 251).expect("small"); size]));
         entries.push(Entry { id: LogId::new(1, index), payload });
-        wal.persist(IoId { boot: BootNumber(1), seq: index }, Persist::Append(entries[entries.len() - 1..].into()));
+        wal.persist(
+            IoId { boot: BootNumber(1), seq: index },
+            Persist::Append(entries[entries.len() - 1..].into()),
+        );
         wal.flush(&mut in_flight);
         while let Some((op, what)) = in_flight.pop() {
             wal.disk_done(op, disk.carry_out(&what), &mut in_flight);
@@ -66,13 +74,15 @@ fn write(options: Options, sizes: impl IntoIterator<Item = usize>) -> (Disk, Vec
     (disk, entries)
 }
 
-/// Frames shorter than a piece, longer, much longer, and a mixture, in several segments. Only in the mixture may a read ahead
-/// be useless.
+/// Frames shorter than a piece, longer, much longer, and a mixture, in several segments. Only in
+/// the mixture may a read ahead be useless.
 #[test]
 fn no_byte_is_read_twice_and_pieces_may_come_in_any_order() {
     let mut draws = Draws(11);
-    let mixed: Vec<usize> = (0..60).map(|_| [10, 3_000, 70_000, 400_000, 1_500_000][draws.below(5)]).collect();
-    for sizes in [vec![300; 9_000], vec![70_000; 70], vec![1_100_000; 8], vec![5_000_000; 3], mixed] {
+    let mixed: Vec<usize> =
+        (0..60).map(|_| [10, 3_000, 70_000, 400_000, 1_500_000][draws.below(5)]).collect();
+    for sizes in [vec![300; 9_000], vec![70_000; 70], vec![1_100_000; 8], vec![5_000_000; 3], mixed]
+    {
         let is_regular = sizes.windows(2).all(|pair| pair[0] == pair[1]);
         let options = options(3 << 20, 64 << 20);
         let (disk, entries) = write(options, sizes);
@@ -89,18 +99,23 @@ fn no_byte_is_read_twice_and_pieces_may_come_in_any_order() {
             assert!(found.segments > 1);
             assert!(found.whole_entries().as_ref() == Ok(&entries), "{order:?}");
             read.sort();
-            let is_disjoint = |pair: &[(String, u64, u64)]| pair[0].0 != pair[1].0 || pair[0].2 <= pair[1].1;
+            let is_disjoint =
+                |pair: &[(String, u64, u64)]| pair[0].0 != pair[1].0 || pair[0].2 <= pair[1].1;
             assert!(!is_regular || read.windows(2).all(is_disjoint), "{order:?}: {read:?}");
         }
     }
 }
 
-/// The newest segment of a log with reserved space is mostly zeros. One piece of them is read ahead in vain.
+/// The newest segment of a log with reserved space is mostly zeros. One piece of them is read ahead
+/// in vain.
 #[test]
 fn a_read_ahead_counts_only_when_it_was_asked_for() {
     let options = Options { preallocate: true, ..options(8 << 20, 64 << 20) };
     let (disk, entries) = write(options, [600_000; 2]);
-    for (order, failing) in [Order::AsAsked, Order::Reversed].into_iter().flat_map(|order| (0..4).map(move |nth| (order, nth))) {
+    for (order, failing) in [Order::AsAsked, Order::Reversed]
+        .into_iter()
+        .flat_map(|order| (0..4).map(move |nth| (order, nth)))
+    {
         let mut disk = disk.clone();
         let mut nth = 0;
         let mut failed = None;
@@ -119,7 +134,9 @@ fn a_read_ahead_counts_only_when_it_was_asked_for() {
                 assert!(failed.is_none_or(|offset| offset > 1_300_000), "{failed:?} was needed");
                 assert!(found.whole_entries().as_ref() == Ok(&entries));
             }
-            StoreEvent::Failed(StoreError::Disk { error: DiskError::Io, .. }) => assert!(failed.is_some()),
+            StoreEvent::Failed(StoreError::Disk { error: DiskError::Io, .. }) => {
+                assert!(failed.is_some())
+            }
             other => panic!("found {other:?}"),
         }
     }
@@ -144,7 +161,10 @@ fn a_long_log_leaves_the_newest_entries_in_memory() {
         let log = recovered(event).log;
         let in_memory = log.cached_bytes();
         let all = 3_000 * size as u64;
-        assert!((all.min(400_000) * 3 / 4..=400_000).contains(&in_memory), "{in_memory} bytes of {all}");
+        assert!(
+            (all.min(400_000) * 3 / 4..=400_000).contains(&in_memory),
+            "{in_memory} bytes of {all}"
+        );
         let count = in_memory / size as u64;
         let newest: Vec<_> = log.run(LogIndex(3_001 - count), log.last().index, u64::MAX).collect();
         assert!(newest == entries[entries.len() - newest.len()..] && newest.len() as u64 == count);
@@ -183,7 +203,9 @@ fn purged_segments_are_removed_unless_they_are_being_read() {
         wal.flush(&mut in_flight);
         wal.publish(IoId { boot: BootNumber(2), seq: 1 }, LogId::new(1, 5), Bytes::new());
         wal.flush(&mut in_flight);
-        while let Some(at) = in_flight.iter().position(|(_, what)| !matches!(what, DiskOp::Read { .. })) {
+        while let Some(at) =
+            in_flight.iter().position(|(_, what)| !matches!(what, DiskOp::Read { .. }))
+        {
             let (op, what) = in_flight.remove(at);
             has_removed |= matches!(what, DiskOp::Remove { .. });
             wal.disk_done(op, disk.carry_out(&what), &mut in_flight);

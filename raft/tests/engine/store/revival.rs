@@ -1,4 +1,5 @@
-//! A new cluster that begins with one member's log gets what a start of that member would have found, after any crash.
+//! A new cluster that begins with one member's log gets what a start of that member would have
+//! found, after any crash.
 //!
 //! Not here: folders and servers (`sim/tests/cli/revive.rs`).
 
@@ -20,8 +21,9 @@ use crate::store::model::{Do, Ended, Life, Planted};
 
 const CLUSTER: ClusterId = ClusterId(99);
 
-/// Entries of one and of several sectors, members that change, and truncations, each in a frame of its own. Nothing is purged. Each
-/// truncation has a later term after it, because no two entries share an id.
+/// Entries of one and of several sectors, members that change, and truncations, each in a frame of
+/// its own. Nothing is purged. Each truncation has a later term after it, because no two entries
+/// share an id.
 fn program() -> Vec<Do> {
     let steps = [
         Do::Vote(Some(1)),
@@ -38,7 +40,10 @@ fn program() -> Vec<Do> {
         Do::Append(vec![60, 0]),
     ];
     // A frame may need a new segment first, which takes several operations.
-    steps.into_iter().flat_map(|step| [step, Do::Flush].into_iter().chain(repeat_n(Do::Complete, 8))).collect()
+    steps
+        .into_iter()
+        .flat_map(|step| [step, Do::Flush].into_iter().chain(repeat_n(Do::Complete, 8)))
+        .collect()
 }
 
 fn holding(files: &Files) -> Disk {
@@ -53,7 +58,8 @@ fn revive(files: &Files, cache_bytes: u64) -> Result<(LogId, Recovered), Revival
         old.carry_out(op)
     };
     let mut survivor = Survivor::read(Options { cache_bytes, ..options(true) }, &mut read)?;
-    let (identity, last) = survivor.write(CLUSTER, BootNumber(1), &mut read, &mut |op| new.carry_out(op))?;
+    let (identity, last) =
+        survivor.write(CLUSTER, BootNumber(1), &mut read, &mut |op| new.carry_out(op))?;
     assert_eq!((identity.cluster, identity.me.node), (CLUSTER, NodeId(0)));
     // Everything is durable, and a start reads it.
     new.lose_power(&mut Draws(1));
@@ -62,7 +68,11 @@ fn revive(files: &Files, cache_bytes: u64) -> Result<(LogId, Recovered), Revival
 
 fn boot(disk: &mut Disk, identity: Identity) -> Recovered {
     let mut out: Vec<(OpId, DiskOp)> = Vec::new();
-    let mut wal = Wal::boot(Options { identity, initialize: false, ..options(true) }, BootNumber(2), &mut out);
+    let mut wal = Wal::boot(
+        Options { identity, initialize: false, ..options(true) },
+        BootNumber(2),
+        &mut out,
+    );
     loop {
         let (op, what) = out.pop().expect("an operation is under way until the end");
         match wal.disk_done(op, disk.carry_out(&what), &mut out) {
@@ -79,7 +89,8 @@ fn entries(recovered: &Recovered) -> Vec<Entry> {
 
 /// The entries of the new log, by those of the old one.
 fn expected(old: &Recovered, last: LogId) -> Vec<Entry> {
-    let alone = Payload::Configuration(Configuration::of_voters([NodeId(0)]).expect("a voter").into());
+    let alone =
+        Payload::Configuration(Configuration::of_voters([NodeId(0)]).expect("a voter").into());
     let mut expected = entries(old);
     for entry in &mut expected {
         if matches!(entry.payload, Payload::Configuration(_)) {
@@ -105,8 +116,8 @@ fn check(files: &Files) -> bool {
     !old.log.is_empty()
 }
 
-/// Power losses after every operation of the program, and of the recovery that follows. The last frame may then be whole in a
-/// backup only.
+/// Power losses after every operation of the program, and of the recovery that follows. The last
+/// frame may then be whole in a backup only.
 #[test]
 fn after_any_crash_the_new_log_is_the_one_that_a_start_would_find() {
     let (mut revived, mut from_backup, mut draws) = (0, 0, Draws(3));
@@ -133,7 +144,10 @@ fn after_any_crash_the_new_log_is_the_one_that_a_start_would_find() {
         }
     }
     let (least, least_from_backup) = squall_effort::pick((200, 0), (1_001, 6));
-    assert!(revived >= least && from_backup >= least_from_backup, "{revived} logs, {from_backup} with a frame from a backup");
+    assert!(
+        revived >= least && from_backup >= least_from_backup,
+        "{revived} logs, {from_backup} with a frame from a backup"
+    );
 }
 
 /// Returns whether a start finds less without the unfinished files.
@@ -174,7 +188,9 @@ fn the_new_log_begins_behind_the_newest_whole_snapshot() {
     let (last, new) = revive(&files, u64::MAX).expect("a whole snapshot");
     assert_eq!((new.purged, last), (later, LogId::new(8, 51)));
     assert_eq!(new.log.iter().map(|(id, _)| id).collect::<Vec<_>>(), [last]);
-    let named = |(_, payload): (_, View<&Payload>)| matches!(payload, View::Ready(Payload::Configuration(_)));
+    let named = |(_, payload): (_, View<&Payload>)| {
+        matches!(payload, View::Ready(Payload::Configuration(_)))
+    };
     assert!(new.log.iter().all(named));
 }
 
@@ -187,7 +203,10 @@ fn a_snapshot_that_a_crashed_start_has_left_aside_counts_once() {
         files.push((name, bytes.clone()));
         assert_eq!(revive(&files, u64::MAX).map(|(_, new)| new.purged), Ok(later));
         let mut disk = holding(&files);
-        assert_eq!(boot(&mut disk, options(true).identity).snapshots, [(later, bytes.len() as u64)]);
+        assert_eq!(
+            boot(&mut disk, options(true).identity).snapshots,
+            [(later, bytes.len() as u64)]
+        );
         disk.lose_power(&mut Draws(1));
         let mut has = |file| disk.carry_out(&DiskOp::Read { file, offset: 0, len: 1 }).is_ok();
         assert_eq!((has(file_name(later)), has(aside_name(later))), (true, false));
@@ -200,7 +219,9 @@ fn the_new_cluster_needs_another_id() {
     let mut old = holding(sample.files());
     let mut read = |op: &DiskOp| old.carry_out(op);
     let mut survivor = Survivor::read(options(true), &mut read).expect("a log in order");
-    let written = survivor.write(ClusterId(0), BootNumber(1), &mut read, &mut |op| panic!("{op:?} changes something"));
+    let written = survivor.write(ClusterId(0), BootNumber(1), &mut read, &mut |op| {
+        panic!("{op:?} changes something")
+    });
     assert_eq!(written, Err(RevivalError::SameCluster(ClusterId(0))));
 }
 
@@ -209,14 +230,26 @@ fn the_new_cluster_needs_another_id() {
 fn a_long_log_is_copied_in_batches() {
     const HALF: usize = 512 << 10;
     // The vote comes first, and the new members end the last batch.
-    for (sizes, records) in [(vec![HALF, HALF - 1, 1, 5, 5, 5], [1, 3, 4]), (vec![1; 4_097], [1, 4_096, 2])] {
+    for (sizes, records) in
+        [(vec![HALF, HALF - 1, 1, 5, 5, 5], [1, 3, 4]), (vec![1; 4_097], [1, 4_096, 2])]
+    {
         let sample = Sample::live(false, &[Do::Vote(None), Do::Append(sizes)]);
         let (mut old, mut new) = (holding(sample.files()), Disk::default());
         let mut read = |op: &DiskOp| old.carry_out(op);
-        let mut survivor = Survivor::read(Options { segment_bytes: 4 << 20, ..options(false) }, &mut read).expect("a log");
-        let (identity, last) = survivor.write(CLUSTER, BootNumber(1), &mut read, &mut |op| new.carry_out(op)).expect("a copy");
-        assert_eq!(frames(&new.only().1).iter().map(|frame| frame.header.records).collect::<Vec<_>>(), records);
-        assert!(entries(&boot(&mut new, identity)) == expected(&recover(sample.files()).0.expect("a log"), last));
+        let mut survivor =
+            Survivor::read(Options { segment_bytes: 4 << 20, ..options(false) }, &mut read)
+                .expect("a log");
+        let (identity, last) = survivor
+            .write(CLUSTER, BootNumber(1), &mut read, &mut |op| new.carry_out(op))
+            .expect("a copy");
+        assert_eq!(
+            frames(&new.only().1).iter().map(|frame| frame.header.records).collect::<Vec<_>>(),
+            records
+        );
+        assert!(
+            entries(&boot(&mut new, identity))
+                == expected(&recover(sample.files()).0.expect("a log"), last)
+        );
     }
 }
 

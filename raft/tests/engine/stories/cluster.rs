@@ -1,7 +1,8 @@
-//! Cores with a network and disks that are moved by hand. The invariants are checked after every move.
+//! Cores with a network and disks that are moved by hand. The invariants are checked after every
+//! move.
 //!
-//! All nodes share one clock. It jumps to a node's deadline when that node's timer is fired, and otherwise stands still. So all
-//! other events take no time.
+//! All nodes share one clock. It jumps to a node's deadline when that node's timer is fired, and
+//! otherwise stands still. So all other events take no time.
 //! Not here: the syntax of the commands ([`super::interpreter`]).
 
 use bytes::Bytes;
@@ -27,7 +28,8 @@ pub struct Setup {
     pub elections: Elections,
     /// True if followers forward proposals.
     pub forward_proposals: bool,
-    /// The number of nodes that are no members at first. They have the highest numbers, and may join later.
+    /// The number of nodes that are no members at first. They have the highest numbers, and may
+    /// join later.
     pub non_members: u64,
     /// The mutant, if any.
     #[cfg(feature = "mutants")]
@@ -35,7 +37,8 @@ pub struct Setup {
 }
 
 impl Default for Setup {
-    /// The Raft of the paper. The election options from the thesis are off, because each story shows one rule.
+    /// The Raft of the paper. The election options from the thesis are off, because each story
+    /// shows one rule.
     fn default() -> Self {
         Self {
             limits: Limits::default(),
@@ -148,17 +151,24 @@ impl Cluster {
 
     /// The node with this id.
     pub fn node(&self, id: NodeId) -> Result<&Node, String> {
-        self.nodes.iter().find(|node| node.id == id).ok_or_else(|| format!("found node {id}, expected 1 to {}", self.nodes.len()))
+        self.nodes
+            .iter()
+            .find(|node| node.id == id)
+            .ok_or_else(|| format!("found node {id}, expected 1 to {}", self.nodes.len()))
     }
 
     fn node_mut(&mut self, id: NodeId) -> Result<&mut Node, String> {
         let size = self.nodes.len();
-        self.nodes.iter_mut().find(|node| node.id == id).ok_or_else(|| format!("found node {id}, expected 1 to {size}"))
+        self.nodes
+            .iter_mut()
+            .find(|node| node.id == id)
+            .ok_or_else(|| format!("found node {id}, expected 1 to {size}"))
     }
 
     fn start(&mut self, id: NodeId) -> Checked {
         let voters = 1..=self.nodes.len() as u64 - self.setup.non_members;
-        let members = Configuration::of_voters(voters.map(NodeId)).map_err(|error| error.to_string())?;
+        let members =
+            Configuration::of_voters(voters.map(NodeId)).map_err(|error| error.to_string())?;
         let mut config = Config::new(ClusterId(1), id, members);
         config.limits = self.setup.limits;
         config.forward_proposals = self.setup.forward_proposals;
@@ -173,8 +183,13 @@ impl Cluster {
         node.boot = BootNumber(node.boot.0 + 1);
         node.durable = IoId { boot: node.boot, seq: 0 };
         let boot = Boot { now, entropy: id.0 << 32 | u64::from(node.boot.0), number: node.boot };
-        node.core = Some(Core::new(config, boot, Restored { hard_state: node.disk.hard, log: node.disk.log.clone() }));
-        let (disk, started) = (node.disk.clone(), Event::Started(id, node.disk.hard, node.disk.log.last()));
+        node.core = Some(Core::new(
+            config,
+            boot,
+            Restored { hard_state: node.disk.hard, log: node.disk.log.clone() },
+        ));
+        let (disk, started) =
+            (node.disk.clone(), Event::Started(id, node.disk.hard, node.disk.log.last()));
         self.invariants.started(id, &disk);
         self.events.push(started);
         Ok(())
@@ -278,7 +293,8 @@ impl Cluster {
         let node = self.node_mut(id)?;
         node.durable = durable;
         let held = std::mem::take(&mut node.held);
-        let (free, held): (Vec<_>, Vec<_>) = held.into_iter().partition(|(after, ..)| *after <= durable);
+        let (free, held): (Vec<_>, Vec<_>) =
+            held.into_iter().partition(|(after, ..)| *after <= durable);
         node.held = held;
         for (_, message, promised) in free {
             self.release(message, promised)?;
@@ -332,11 +348,16 @@ impl Cluster {
     pub fn settle(&mut self, among: &[NodeId]) -> Checked {
         for _ in 0..100_000 {
             let inside = |id: NodeId| among.contains(&id);
-            if let Some(node) = self.nodes.iter().find(|node| inside(node.id) && node.disk.in_flight() > 0) {
+            if let Some(node) =
+                self.nodes.iter().find(|node| inside(node.id) && node.disk.in_flight() > 0)
+            {
                 self.sync(node.id, node.disk.in_flight())?;
                 continue;
             }
-            let next = self.network.iter().position(|m| inside(m.envelope.from.node) && inside(m.envelope.to.node));
+            let next = self
+                .network
+                .iter()
+                .position(|m| inside(m.envelope.from.node) && inside(m.envelope.to.node));
             let Some(next) = next else {
                 return Ok(());
             };
@@ -348,7 +369,8 @@ impl Cluster {
     pub fn input(&mut self, id: NodeId, input: Input) -> Checked {
         let now = self.now;
         let node = self.node_mut(id)?;
-        let core = node.core.as_mut().ok_or_else(|| format!("node {id} is down, expected it to run"))?;
+        let core =
+            node.core.as_mut().ok_or_else(|| format!("node {id} is down, expected it to run"))?;
         let mut effects = Vec::new();
         core.handle(now, input, &mut effects);
         for effect in effects {
@@ -366,10 +388,16 @@ impl Cluster {
             }
             Effect::Send { message, after } => self.send(id, message, after),
             Effect::Observe(observation) => {
-                let core =
-                    self.nodes.iter().find(|node| node.id == id).and_then(|node| node.core.as_ref()).ok_or("no such node")?;
+                let core = self
+                    .nodes
+                    .iter()
+                    .find(|node| node.id == id)
+                    .and_then(|node| node.core.as_ref())
+                    .ok_or("no such node")?;
                 self.events.push(match observation {
-                    Observation::MembersChanged { index, .. } => Event::Members(id, index, core.members_at(index).clone()),
+                    Observation::MembersChanged { index, .. } => {
+                        Event::Members(id, index, core.members_at(index).clone())
+                    }
                     _ => Event::Observed(id, observation),
                 });
                 self.invariants.observed(id, core, &observation)
@@ -404,7 +432,8 @@ impl Cluster {
                 self.conclude(ticket, Outcome::Refused)
             }
             Effect::ChangeRefused { ticket, why } => {
-                let outcome = if why == ChangeError::Replaced { Outcome::Replaced } else { Outcome::Refused };
+                let outcome =
+                    if why == ChangeError::Replaced { Outcome::Replaced } else { Outcome::Refused };
                 self.events.push(Event::ChangeRefused(id, ticket, why));
                 self.conclude(ticket, outcome)
             }
@@ -414,7 +443,14 @@ impl Cluster {
             }
             Effect::NotHandedOver { ticket, why } => {
                 self.events.push(Event::NotHandedOver(id, ticket, why));
-                self.conclude(ticket, if matches!(why, HandoverError::TooLate(_)) { Outcome::TooLate } else { Outcome::Refused })
+                self.conclude(
+                    ticket,
+                    if matches!(why, HandoverError::TooLate(_)) {
+                        Outcome::TooLate
+                    } else {
+                        Outcome::Refused
+                    },
+                )
             }
             Effect::Abandoned { ticket } => {
                 self.events.push(Event::Abandoned(id, ticket));
@@ -425,8 +461,10 @@ impl Cluster {
     }
 
     fn conclude(&mut self, ticket: RequestId, outcome: Outcome) -> Checked {
-        let request = usize::try_from(ticket.0).ok().and_then(|ticket| self.requests.get_mut(ticket));
-        let (name, before) = request.ok_or_else(|| format!("an answer to ticket {ticket:?}, which was never given out"))?;
+        let request =
+            usize::try_from(ticket.0).ok().and_then(|ticket| self.requests.get_mut(ticket));
+        let (name, before) = request
+            .ok_or_else(|| format!("an answer to ticket {ticket:?}, which was never given out"))?;
         if *before != Outcome::Open {
             return Err(format!("request {name} is answered twice: {before:?}, then {outcome:?}"));
         }
@@ -473,7 +511,9 @@ impl Node {
 /// The last entry that a message acknowledges as durable at its sender.
 fn acknowledged(core: &Core, body: &Body) -> Option<LogId> {
     let index = match body {
-        Body::Appended { matched } | Body::HeartbeatAck { matched, .. } if matched.0 > 0 => *matched,
+        Body::Appended { matched } | Body::HeartbeatAck { matched, .. } if matched.0 > 0 => {
+            *matched
+        }
         _ => return None,
     };
     Some(LogId { term: core.log().term_at(index).unwrap_or_default(), index })

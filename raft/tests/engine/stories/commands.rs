@@ -71,14 +71,23 @@ fn cluster(story: &mut Story, words: &[&str]) -> Ran {
 fn limit(story: &mut Story, words: &[&str]) -> Ran {
     let [what, value] = words else { return usage("limit WHAT N") };
     let (mut setup, value): (Setup, u64) = (story.setup(), number(value)?);
-    let small = u32::try_from(value).map_err(|_| format!("found {value}, expected a smaller number"))?;
+    let small =
+        u32::try_from(value).map_err(|_| format!("found {value}, expected a smaller number"))?;
     match *what {
         "batch" => setup.limits.append_entries_max = small,
         "inflight" => setup.limits.inflight_appends_max = small,
-        "inflight-bytes" => (setup.limits.inflight_bytes_max, setup.limits.append_bytes_max) = (value, value),
+        "inflight-bytes" => {
+            (setup.limits.inflight_bytes_max, setup.limits.append_bytes_max) = (value, value)
+        }
         "reads" => setup.limits.pending_reads_max = small,
-        "bytes" => (setup.limits.command_bytes_max, setup.limits.uncommitted_bytes_max) = (value, value),
-        other => return Err(format!("found `{other}`, expected batch, inflight, inflight-bytes, reads or bytes")),
+        "bytes" => {
+            (setup.limits.command_bytes_max, setup.limits.uncommitted_bytes_max) = (value, value)
+        }
+        other => {
+            return Err(format!(
+                "found `{other}`, expected batch, inflight, inflight-bytes, reads or bytes"
+            ));
+        }
     }
     let size = story.cluster()?.nodes.len() as u64;
     story.assemble(size, setup)?;
@@ -92,7 +101,9 @@ fn with(story: &mut Story, words: &[&str]) -> Ran {
         "pre-vote" => setup.elections.pre_vote = true,
         "check-quorum" => setup.elections.check_quorum = true,
         "forwarding" => setup.forward_proposals = true,
-        other => return Err(format!("found `{other}`, expected pre-vote, check-quorum or forwarding")),
+        other => {
+            return Err(format!("found `{other}`, expected pre-vote, check-quorum or forwarding"));
+        }
     }
     let size = story.cluster()?.nodes.len() as u64;
     story.assemble(size, setup)?;
@@ -126,7 +137,11 @@ fn log(story: &mut Story, words: &[&str]) -> Ran {
 fn append(disk: &mut Disk, word: &str, index: u64) -> Result<(), String> {
     let id = LogId::new(number(word.trim_end_matches(['?', '!']))?, index);
     if id.term < disk.log.last().term || id.term.0 == 0 {
-        return Err(format!("found term {} behind {}, expected terms from 1 that never fall", id.term, disk.log.last()));
+        return Err(format!(
+            "found term {} behind {}, expected terms from 1 that never fall",
+            id.term,
+            disk.log.last()
+        ));
     }
     match word.chars().last() {
         Some('?') => disk.log.append_stored(id, 0, entry(id).payload.digest()),
@@ -151,8 +166,11 @@ fn fetched(story: &mut Story, words: &[&str]) -> Ran {
     let mut entries = Vec::new();
     for word in indexes {
         let index = number(word.trim_end_matches('!'))?;
-        let id = log.id_at(LogIndex(index)).ok_or_else(|| format!("found index {index}, expected one of the log"))?;
-        entries.push(StoredEntry { id, payload: (!word.ends_with('!')).then(|| entry(id).payload) });
+        let id = log
+            .id_at(LogIndex(index))
+            .ok_or_else(|| format!("found index {index}, expected one of the log"))?;
+        entries
+            .push(StoredEntry { id, payload: (!word.ends_with('!')).then(|| entry(id).payload) });
     }
     cluster.input(id, Input::Fetched(entries))?;
     Ok(Shown::Events)
@@ -169,7 +187,11 @@ fn hard(story: &mut Story, words: &[&str]) -> Ran {
         let log = cluster.node(id)?.disk.log.clone();
         let hard = HardState { term: Term(number(term)?), vote };
         if hard.term < log.last().term {
-            return Err(format!("found term {}, expected at least that of the log's end, {}", hard.term, log.last()));
+            return Err(format!(
+                "found term {}, expected at least that of the log's end, {}",
+                hard.term,
+                log.last()
+            ));
         }
         cluster.set_disk(id, Disk::holding(hard, log))?;
     }
@@ -182,12 +204,18 @@ fn fire(story: &mut Story, words: &[&str], becomes: RoleKind) -> Ran {
     let core = cluster.node(id)?.core.as_ref().ok_or_else(|| format!("node {id} is down"))?;
     let (leads, term) = (core.role().kind() == RoleKind::Leader, core.hard_state().term);
     if leads != (becomes == RoleKind::Leader) {
-        return Err(format!("node {id} is {}: its timer does something else", render::role(core.role().kind())));
+        return Err(format!(
+            "node {id} is {}: its timer does something else",
+            render::role(core.role().kind())
+        ));
     }
     cluster.tick(id)?;
     let after = cluster.node(id)?.core.as_ref().map_or(term, |core| core.hard_state().term);
     if !leads && after != term.next() {
-        return Err(format!("node {id} is still in term {after}, expected it to campaign in term {}", term.next()));
+        return Err(format!(
+            "node {id} is still in term {after}, expected it to campaign in term {}",
+            term.next()
+        ));
     }
     Ok(Shown::Events)
 }
@@ -210,7 +238,9 @@ fn order(story: &mut Story, words: &[&str]) -> Ran {
 }
 
 fn change(story: &mut Story, words: &[&str]) -> Ran {
-    let [id, name, parts @ ..] = words else { return usage("change NODE NAME +VOTER -GONE learner=NODE ..") };
+    let [id, name, parts @ ..] = words else {
+        return usage("change NODE NAME +VOTER -GONE learner=NODE ..");
+    };
     let mut change = Change::default();
     for part in parts {
         change = if let Some(voter) = part.strip_prefix('+') {
@@ -228,7 +258,9 @@ fn change(story: &mut Story, words: &[&str]) -> Ran {
 }
 
 fn hand_over(story: &mut Story, words: &[&str]) -> Ran {
-    let [link, name, "within", span] = words else { return usage("hand-over LEADER->NODE NAME within MILLISECONDS") };
+    let [link, name, "within", span] = words else {
+        return usage("hand-over LEADER->NODE NAME within MILLISECONDS");
+    };
     let ((from, to), span_ms) = (link_of(link)?, number(span)?);
     story.play()?.hand_over(from, name, to, span_ms)?;
     Ok(Shown::Events)
@@ -250,7 +282,11 @@ fn tick(story: &mut Story, words: &[&str]) -> Ran {
 fn next(story: &mut Story, words: &[&str]) -> Ran {
     let [] = words else { return usage("next") };
     let cluster = story.play()?;
-    let due = cluster.nodes.iter().filter_map(|node| Some((node.core.as_ref()?.deadline(), node.id))).min();
+    let due = cluster
+        .nodes
+        .iter()
+        .filter_map(|node| Some((node.core.as_ref()?.deadline(), node.id)))
+        .min();
     let (_, id) = due.ok_or("everybody is down")?;
     cluster.tick(id)?;
     Ok(Shown::Events)
@@ -349,7 +385,8 @@ fn restart(story: &mut Story, words: &[&str]) -> Ran {
     Ok(Shown::Events)
 }
 
-/// Forges an empty append. The protocol permits it to a leader, but this engine hardly ever sends one.
+/// Forges an empty append. The protocol permits it to a leader, but this engine hardly ever sends
+/// one.
 fn forge(story: &mut Story, words: &[&str]) -> Ran {
     let [link, "append", term, "behind", prev, "commit", commit] = words else {
         return usage("forge FROM->TO append TERM behind TERM.INDEX commit N");
@@ -359,8 +396,13 @@ fn forge(story: &mut Story, words: &[&str]) -> Ran {
     let prev = LogId::new(number(prev_term)?, number(prev_index)?);
     let body = Body::Append { prev, entries: [].into(), commit: LogIndex(number(commit)?) };
     let peer = |node| Peer { node, ..Peer::default() };
-    let envelope =
-        Envelope { cluster: ClusterId(1), from: peer(from), to: peer(to), term: Term(number(term)?), ..Envelope::default() };
+    let envelope = Envelope {
+        cluster: ClusterId(1),
+        from: peer(from),
+        to: peer(to),
+        term: Term(number(term)?),
+        ..Envelope::default()
+    };
     story.play()?.forge(Message { envelope, body });
     Ok(Shown::Events)
 }
@@ -381,7 +423,9 @@ fn in_flight(cluster: &Cluster, words: &[&str]) -> Result<Vec<usize>, String> {
     };
     let link = link_of(link)?;
     let on_link = |m: &Message| (m.envelope.from.node, m.envelope.to.node) == link;
-    let all: Vec<usize> = (0..cluster.network.len()).filter(|position| on_link(&cluster.network[*position])).collect();
+    let all: Vec<usize> = (0..cluster.network.len())
+        .filter(|position| on_link(&cluster.network[*position]))
+        .collect();
     if which == "all" {
         return Ok(all);
     }
@@ -393,7 +437,11 @@ fn in_flight(cluster: &Cluster, words: &[&str]) -> Result<Vec<usize>, String> {
 }
 
 fn some_nodes(cluster: &Cluster, word: &str) -> Result<Vec<NodeId>, String> {
-    if word == "all" { Ok(cluster.nodes.iter().map(|node| node.id).collect()) } else { Ok(vec![node(word)?]) }
+    if word == "all" {
+        Ok(cluster.nodes.iter().map(|node| node.id).collect())
+    } else {
+        Ok(vec![node(word)?])
+    }
 }
 
 fn usage(usage: &str) -> Ran {
@@ -401,12 +449,17 @@ fn usage(usage: &str) -> Ran {
 }
 
 fn at_most(count: usize, writes: usize) -> Result<(), String> {
-    if count <= writes { Ok(()) } else { Err(format!("found {count}, expected at most the {writes} writes under way")) }
+    if count <= writes {
+        Ok(())
+    } else {
+        Err(format!("found {count}, expected at most the {writes} writes under way"))
+    }
 }
 
 /// Reads `1->2`.
 pub fn link_of(word: &str) -> Result<(NodeId, NodeId), String> {
-    let (from, to) = word.split_once("->").ok_or_else(|| format!("found `{word}`, expected FROM->TO"))?;
+    let (from, to) =
+        word.split_once("->").ok_or_else(|| format!("found `{word}`, expected FROM->TO"))?;
     Ok((node(from)?, node(to)?))
 }
 

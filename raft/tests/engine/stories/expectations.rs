@@ -1,4 +1,5 @@
-//! `expect` states a story's claims about the state. So the point of the story survives a careless update of its snapshot.
+//! `expect` states a story's claims about the state. So the point of the story survives a careless
+//! update of its snapshot.
 //!
 //! ```text
 //! expect 1 leader | follower | pre-candidate | candidate | down
@@ -62,9 +63,17 @@ fn of_core(node: &Node, what: &str) -> Result<String, String> {
 fn of_link(cluster: &Cluster, link: &str, words: &[&str]) -> Result<(), String> {
     let (from, to) = link_of(link)?;
     let ["carries", expected] = words else { return Err("expected `carries N`".to_owned()) };
-    let on_link = cluster.network.iter().filter(|m| (m.envelope.from.node, m.envelope.to.node) == (from, to)).count() as u64;
+    let on_link = cluster
+        .network
+        .iter()
+        .filter(|m| (m.envelope.from.node, m.envelope.to.node) == (from, to))
+        .count() as u64;
     let expected = number(expected)?;
-    if on_link == expected { Ok(()) } else { Err(format!("found {on_link} messages under way, expected {expected}")) }
+    if on_link == expected {
+        Ok(())
+    } else {
+        Err(format!("found {on_link} messages under way, expected {expected}"))
+    }
 }
 
 fn of_request(cluster: &Cluster, name: &str, words: &[&str]) -> Result<(), String> {
@@ -83,7 +92,11 @@ fn of_request(cluster: &Cluster, name: &str, words: &[&str]) -> Result<(), Strin
         Outcome::Refused => "refused".to_owned(),
     };
     let expected = words.join(" ");
-    if found == expected { Ok(()) } else { Err(format!("found {name} {found}, expected {expected}")) }
+    if found == expected {
+        Ok(())
+    } else {
+        Err(format!("found {name} {found}, expected {expected}"))
+    }
 }
 
 fn terms(log: &squall_raft::log_view::LogView) -> String {
@@ -91,5 +104,9 @@ fn terms(log: &squall_raft::log_view::LogView) -> String {
 }
 
 fn compare(id: NodeId, what: &str, found: &str, expected: &str) -> Result<(), String> {
-    if found == expected { Ok(()) } else { Err(format!("node {id}: found {what} [{found}], expected [{expected}]")) }
+    if found == expected {
+        Ok(())
+    } else {
+        Err(format!("node {id}: found {what} [{found}], expected [{expected}]"))
+    }
 }

@@ -1,8 +1,9 @@
 //! Protocol stories: command files whose every effect is pinned by a snapshot.
 //!
-//! Each new file `*.story` is a new test and needs no code. `interpreter.rs` describes the language, and `README.md` names the
-//! rule of the paper that each story shows.
-//! `INSTA_UPDATE=always cargo test -p squall-raft-tests --test engine stories` rewrites the snapshots, but never in CI.
+//! Each new file `*.story` is a new test and needs no code. `interpreter.rs` describes the
+//! language, and `README.md` names the rule of the paper that each story shows.
+//! `INSTA_UPDATE=always cargo test -p squall-raft-tests --test engine stories` rewrites the
+//! snapshots, but never in CI.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -15,8 +16,11 @@ fn folder() -> PathBuf {
 }
 
 fn files(folder: &Path, extension: &str) -> Vec<PathBuf> {
-    let listed = std::fs::read_dir(folder).expect("the folder is there").map(|entry| entry.expect("it can be listed").path());
-    let mut files: Vec<PathBuf> = listed.filter(|path| path.extension().is_some_and(|found| found == extension)).collect();
+    let listed = std::fs::read_dir(folder)
+        .expect("the folder is there")
+        .map(|entry| entry.expect("it can be listed").path());
+    let mut files: Vec<PathBuf> =
+        listed.filter(|path| path.extension().is_some_and(|found| found == extension)).collect();
     files.sort();
     files
 }
@@ -26,7 +30,10 @@ fn tell(path: &Path, setup: Setup) -> Result<String, Failure> {
 }
 
 #[test]
-#[expect(clippy::disallowed_methods, reason = "insta's macro names the function by its type; the snapshot's name is given")]
+#[expect(
+    clippy::disallowed_methods,
+    reason = "insta's macro names the function by its type; the snapshot's name is given"
+)]
 fn stories_end_as_they_must() {
     let var = |name: &str| std::env::var(name).ok();
     if let Err(refusal) = may_run(var("CI").as_deref(), |name| var(name)) {
@@ -53,11 +60,20 @@ fn stories_end_as_they_must() {
 /// CI only compares. It must not rewrite snapshots, accept differences or skip stories.
 fn may_run(ci: Option<&str>, var: impl Fn(&str) -> Option<String>) -> Result<(), String> {
     let in_ci = ci.is_some_and(|value| !value.is_empty() && value != "false" && value != "0");
-    let harmless = |name: &str, value: &str| name == "INSTA_UPDATE" && matches!(value, "no" | "auto");
-    for name in ["INSTA_UPDATE", "INSTA_FORCE_UPDATE", "INSTA_FORCE_UPDATE_SNAPSHOTS", "INSTA_FORCE_PASS", "INSTA_GLOB_FILTER"] {
+    let harmless =
+        |name: &str, value: &str| name == "INSTA_UPDATE" && matches!(value, "no" | "auto");
+    for name in [
+        "INSTA_UPDATE",
+        "INSTA_FORCE_UPDATE",
+        "INSTA_FORCE_UPDATE_SNAPSHOTS",
+        "INSTA_FORCE_PASS",
+        "INSTA_GLOB_FILTER",
+    ] {
         match var(name) {
             Some(value) if in_ci && !harmless(name, &value) => {
-                return Err(format!("found {name}={value} in CI, expected snapshots to be compared only"));
+                return Err(format!(
+                    "found {name}={value} in CI, expected snapshots to be compared only"
+                ));
             }
             _ => {}
         }
@@ -67,14 +83,19 @@ fn may_run(ci: Option<&str>, var: impl Fn(&str) -> Option<String>) -> Result<(),
 
 #[test]
 fn ci_never_rewrites_a_story() {
-    let only = |name: &'static str, value: &'static str| move |asked: &str| (asked == name).then(|| value.to_owned());
+    let only = |name: &'static str, value: &'static str| {
+        move |asked: &str| (asked == name).then(|| value.to_owned())
+    };
     assert!(may_run(Some("true"), |_| None).is_ok());
     assert!(may_run(Some("true"), only("INSTA_UPDATE", "no")).is_ok());
     assert!(may_run(None, only("INSTA_UPDATE", "always")).is_ok());
     assert!(may_run(Some("false"), only("INSTA_UPDATE", "always")).is_ok());
-    for (name, value) in
-        [("INSTA_UPDATE", "always"), ("INSTA_UPDATE", "new"), ("INSTA_FORCE_PASS", "1"), ("INSTA_GLOB_FILTER", "x")]
-    {
+    for (name, value) in [
+        ("INSTA_UPDATE", "always"),
+        ("INSTA_UPDATE", "new"),
+        ("INSTA_FORCE_PASS", "1"),
+        ("INSTA_GLOB_FILTER", "x"),
+    ] {
         let refusal = may_run(Some("1"), only(name, value)).expect_err("it would not compare");
         assert!(refusal.contains(name), "{refusal}");
     }
@@ -87,15 +108,29 @@ fn every_story_opens_with_prose_and_expects_something() {
     for path in stories {
         let text = std::fs::read_to_string(&path).expect("a story is text");
         let opening = text.lines().take_while(|line| line.starts_with('#')).count();
-        assert!(opening >= 2, "{}: found {opening} lines of prose, expected to be told why its end is right", path.display());
-        assert!(text.lines().any(|line| line.starts_with("expect ")), "{} expects nothing", path.display());
+        assert!(
+            opening >= 2,
+            "{}: found {opening} lines of prose, expected to be told why its end is right",
+            path.display()
+        );
+        assert!(
+            text.lines().any(|line| line.starts_with("expect ")),
+            "{} expects nothing",
+            path.display()
+        );
     }
 }
 
 #[test]
 fn no_snapshot_outlives_its_story() {
-    let stories = files(&folder(), "story").iter().map(|path| format!("story@{}.snap", name(path))).collect::<BTreeSet<_>>();
-    let snapshots = files(&folder().join("snapshots"), "snap").iter().map(|path| name(path)).collect::<BTreeSet<_>>();
+    let stories = files(&folder(), "story")
+        .iter()
+        .map(|path| format!("story@{}.snap", name(path)))
+        .collect::<BTreeSet<_>>();
+    let snapshots = files(&folder().join("snapshots"), "snap")
+        .iter()
+        .map(|path| name(path))
+        .collect::<BTreeSet<_>>();
     // A missing snapshot fails in the test that compares it.
     assert_eq!(snapshots.difference(&stories).collect::<Vec<_>>(), Vec::<&String>::new());
 }
@@ -111,10 +146,18 @@ fn the_guide_links_every_story_and_only_what_is_there() {
 #[test]
 fn a_bad_guide_is_told_what_is_wrong() {
     let stories = BTreeSet::from(["a.story".to_owned(), "b.story".to_owned()]);
-    let faults = |guide: &str| faults(guide, &stories, |link| matches!(link, "a.story" | "b.story" | "../c.rs"));
-    assert_eq!(faults("| 5.1 | x | [a](a.story) |\n[b](b.story), [c](../c.rs)"), Vec::<String>::new());
+    let faults = |guide: &str| {
+        faults(guide, &stories, |link| matches!(link, "a.story" | "b.story" | "../c.rs"))
+    };
+    assert_eq!(
+        faults("| 5.1 | x | [a](a.story) |\n[b](b.story), [c](../c.rs)"),
+        Vec::<String>::new()
+    );
     assert_eq!(faults("[a](a.story)"), ["b.story is linked nowhere"]);
-    assert_eq!(faults("[a](a.story) [b](b.story) [d](d.story)"), ["line 1: found d.story, expected a file or a folder"]);
+    assert_eq!(
+        faults("[a](a.story) [b](b.story) [d](d.story)"),
+        ["line 1: found d.story, expected a file or a folder"]
+    );
     assert_eq!(
         faults("[a](a.story) [b](b.story)\n| 5.1 | x | `a` |"),
         ["line 2: found a rule that nothing shows, expected a link"]
@@ -126,8 +169,10 @@ fn faults(guide: &str, stories: &BTreeSet<String>, is_there: impl Fn(&str) -> bo
     let mut unlinked = stories.clone();
     let mut faults = Vec::new();
     for (line, number) in guide.lines().zip(1..) {
-        let links: Vec<&str> = line.split("](").skip(1).filter_map(|rest| rest.split(')').next()).collect();
-        let is_row = line.starts_with("| ") && !["| where ", "| what ", "| --- "].iter().any(|head| line.starts_with(head));
+        let links: Vec<&str> =
+            line.split("](").skip(1).filter_map(|rest| rest.split(')').next()).collect();
+        let is_row = line.starts_with("| ")
+            && !["| where ", "| what ", "| --- "].iter().any(|head| line.starts_with(head));
         if is_row && links.is_empty() {
             faults.push(format!("line {number}: found a rule that nothing shows, expected a link"));
         }
@@ -154,7 +199,11 @@ fn a_bad_story_names_its_line() {
         ("cluster 4 of 3", 1, "found 4 members of 3 nodes"),
         ("cluster 3\n\nfly 1", 3, "found `fly`"),
         ("cluster 3\nchange 1 c 4", 2, "found `4`, expected +VOTER"),
-        ("cluster 3\nhand-over 1->2 h", 2, "expected `hand-over LEADER->NODE NAME within MILLISECONDS`"),
+        (
+            "cluster 3\nhand-over 1->2 h",
+            2,
+            "expected `hand-over LEADER->NODE NAME within MILLISECONDS`",
+        ),
         ("cluster 3\ndeliver 1->2", 2, "found 0 messages"),
         ("cluster 3\ndeliver 12", 2, "expected FROM->TO"),
         ("cluster 3\ncampaign 4", 2, "found node 4, expected 1 to 3"),
@@ -169,7 +218,11 @@ fn a_bad_story_names_its_line() {
     ] {
         let failure = Story::new(Setup::default()).run(text).expect_err(text);
         assert_eq!(failure.line, line, "{}", failure.message);
-        assert!(failure.message.contains(expected), "found `{}`, expected it to say `{expected}`", failure.message);
+        assert!(
+            failure.message.contains(expected),
+            "found `{}`, expected it to say `{expected}`",
+            failure.message
+        );
     }
 }
 
@@ -204,6 +257,10 @@ fn planted_bugs_break_the_stories_about_them() {
         (Mutant::R08, "lease-outlives-the-restart-of-a-voter"),
     ] {
         let setup = Setup { bug: Some(bug), ..Setup::default() };
-        assert!(tell(&folder().join(format!("{story}.story")), setup).is_err(), "{} does not break {story}", bug.id());
+        assert!(
+            tell(&folder().join(format!("{story}.story")), setup).is_err(),
+            "{} does not break {story}",
+            bug.id()
+        );
     }
 }

@@ -32,8 +32,8 @@
 //! expect ..                            see [`super::expectations`]
 //! ```
 //!
-//! Each command prints its effects (`settle` prints only decisions). The invariants are checked after each step of each
-//! command. The first violation ends the story.
+//! Each command prints its effects (`settle` prints only decisions). The invariants are checked
+//! after each step of each command. The first violation ends the story.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -109,33 +109,45 @@ impl Story {
         Ok(match shown {
             Shown::Text(text) => text,
             Shown::Events => events.iter().map(line).collect(),
-            Shown::Decisions => events.iter().filter(|event| event.is_decision()).map(line).collect(),
+            Shown::Decisions => {
+                events.iter().filter(|event| event.is_decision()).map(line).collect()
+            }
         })
     }
 
     /// The cluster, for a command of the plot.
     pub fn play(&mut self) -> Result<&mut Cluster, String> {
         self.begun = true;
-        self.cluster.as_mut().ok_or_else(|| "found no cluster, expected `cluster N` before".to_owned())
+        self.cluster
+            .as_mut()
+            .ok_or_else(|| "found no cluster, expected `cluster N` before".to_owned())
     }
 
     /// The cluster, for a command of the setting.
     pub fn prepare(&mut self) -> Result<&mut Cluster, String> {
         if self.begun {
-            return Err("found a setting in the plot, expected it before anything happens".to_owned());
+            return Err(
+                "found a setting in the plot, expected it before anything happens".to_owned()
+            );
         }
-        self.cluster.as_mut().ok_or_else(|| "found no cluster, expected `cluster N` before".to_owned())
+        self.cluster
+            .as_mut()
+            .ok_or_else(|| "found no cluster, expected `cluster N` before".to_owned())
     }
 
     /// The cluster, read-only.
     pub fn cluster(&self) -> Result<&Cluster, String> {
-        self.cluster.as_ref().ok_or_else(|| "found no cluster, expected `cluster N` before".to_owned())
+        self.cluster
+            .as_ref()
+            .ok_or_else(|| "found no cluster, expected `cluster N` before".to_owned())
     }
 
     /// Starts again with this many empty nodes, or with the same number under other settings.
     pub fn assemble(&mut self, size: u64, setup: Setup) -> Result<(), String> {
         if self.begun {
-            return Err("found a setting in the plot, expected it before anything happens".to_owned());
+            return Err(
+                "found a setting in the plot, expected it before anything happens".to_owned()
+            );
         }
         self.setup = setup;
         self.cluster = Some(Cluster::new(size, setup)?);

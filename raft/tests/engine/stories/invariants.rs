@@ -1,8 +1,9 @@
-//! The invariants that hold after every step of every schedule, over all cores and disks at once. They are those of the paper's
-//! figure 3, and the persistence that it presupposes.
+//! The invariants that hold after every step of every schedule, over all cores and disks at once.
+//! They are those of the paper's figure 3, and the persistence that it presupposes.
 //!
-//! There are two kinds. Some hold for every *state* ([`Invariants::check`]), others for a *change* (the other methods, called
-//! at each change). Nothing here panics: a violation is text that names nodes, terms and indexes.
+//! There are two kinds. Some hold for every *state* ([`Invariants::check`]), others for a *change*
+//! (the other methods, called at each change). Nothing here panics: a violation is text that names
+//! nodes, terms and indexes.
 //! Not here: progress of the cluster, which stories and schedules check themselves.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -67,7 +68,10 @@ impl Invariants {
     pub fn read_ready(&self, node: NodeId, ticket: RequestId, index: LogIndex) -> Checked {
         let floor = self.read_floor.get(&ticket).copied().unwrap_or_default();
         ensure(index >= floor, || {
-            format!("stale read: node {node} answers at {index}, but {floor} was committed before it asked")
+            format!(
+                "stale read: node {node} answers at {index}, but {floor} was committed before it \
+                 asked"
+            )
         })
     }
 
@@ -76,29 +80,48 @@ impl Invariants {
         match *observation {
             Observation::RoleChanged { term, role: RoleKind::Leader } => {
                 let first = *self.leaders.entry(term).or_insert(node);
-                ensure(first == node, || format!("election safety: nodes {first} and {node} both lead in term {term}"))
+                ensure(first == node, || {
+                    format!("election safety: nodes {first} and {node} both lead in term {term}")
+                })
             }
-            Observation::Truncated { last, .. } => ensure(core.role().kind() != RoleKind::Leader, || {
-                format!("leader append-only: leader {node} truncates to {last}")
-            }),
+            Observation::Truncated { last, .. } => {
+                ensure(core.role().kind() != RoleKind::Leader, || {
+                    format!("leader append-only: leader {node} truncates to {last}")
+                })
+            }
             _ => Ok(()),
         }
     }
 
     /// One write of the stream became durable.
-    pub fn synced(&mut self, node: NodeId, before: HardState, disk: &Disk, what: &Persist) -> Checked {
+    pub fn synced(
+        &mut self,
+        node: NodeId,
+        before: HardState,
+        disk: &Disk,
+        what: &Persist,
+    ) -> Checked {
         match what {
             Persist::HardState(hard) => {
                 ensure(hard.term >= before.term, || {
-                    format!("durable term of node {node} falls from {} to {}", before.term, hard.term)
+                    format!(
+                        "durable term of node {node} falls from {} to {}",
+                        before.term, hard.term
+                    )
                 })?;
                 self.vote_is_unique(node, hard)?;
             }
-            Persist::Append(entries) => self.was_durable.extend(entries.iter().map(|entry| (node, entry.id))),
+            Persist::Append(entries) => {
+                self.was_durable.extend(entries.iter().map(|entry| (node, entry.id)))
+            }
             Persist::Truncate { .. } => {}
         }
         ensure(disk.log.last().term <= disk.hard.term, || {
-            format!("node {node} durably holds {}, but its durable term is {} only", disk.log.last(), disk.hard.term)
+            format!(
+                "node {node} durably holds {}, but its durable term is {} only",
+                disk.log.last(),
+                disk.hard.term
+            )
         })
     }
 
@@ -107,21 +130,39 @@ impl Invariants {
             return Ok(());
         };
         let first = *self.votes.entry((node, hard.term)).or_insert(vote);
-        ensure(first == vote, || format!("durable vote: node {node} voted for {first} and for {vote} in term {}", hard.term))
+        ensure(first == vote, || {
+            format!(
+                "durable vote: node {node} voted for {first} and for {vote} in term {}",
+                hard.term
+            )
+        })
     }
 
-    /// A message leaves its sender. Everything that it promises must be durable. `promised` is the entry that it acknowledges.
+    /// A message leaves its sender. Everything that it promises must be durable. `promised` is the
+    /// entry that it acknowledges.
     pub fn released(&self, disk: &Disk, message: &Message, promised: Option<LogId>) -> Checked {
-        let (node, to, term) = (message.envelope.from.node, message.envelope.to.node, message.envelope.term);
+        let (node, to, term) =
+            (message.envelope.from.node, message.envelope.to.node, message.envelope.term);
         let voted_for = |candidate| self.votes.get(&(node, term)) == Some(&candidate);
-        let promise = || format!("persist before send: {} of term {term} leaves node {node}", message.body.kind());
+        let promise = || {
+            format!(
+                "persist before send: {} of term {term} leaves node {node}",
+                message.body.kind()
+            )
+        };
         match message.body {
             Body::RequestVote { .. } | Body::RequestHandedVote { .. } => {
-                ensure(voted_for(node), || format!("{} before its vote for itself is durable", promise()))
+                ensure(voted_for(node), || {
+                    format!("{} before its vote for itself is durable", promise())
+                })
             }
-            Body::Vote { granted: true } => ensure(voted_for(to), || format!("{} before the vote is durable", promise())),
+            Body::Vote { granted: true } => {
+                ensure(voted_for(to), || format!("{} before the vote is durable", promise()))
+            }
             Body::Appended { .. } => {
-                ensure(disk.hard.term >= term, || format!("{} while its durable term is {}", promise(), disk.hard.term))?;
+                ensure(disk.hard.term >= term, || {
+                    format!("{} while its durable term is {}", promise(), disk.hard.term)
+                })?;
                 self.is_durable(node, promised, promise)
             }
             Body::HeartbeatAck { matched, .. } => {
@@ -134,11 +175,18 @@ impl Invariants {
         }
     }
 
-    fn is_durable(&self, node: NodeId, promised: Option<LogId>, promise: impl Fn() -> String) -> Checked {
+    fn is_durable(
+        &self,
+        node: NodeId,
+        promised: Option<LogId>,
+        promise: impl Fn() -> String,
+    ) -> Checked {
         let Some(id) = promised else {
             return Ok(());
         };
-        ensure(self.was_durable.contains(&(node, id)), || format!("{} before {id} is durable", promise()))
+        ensure(self.was_durable.contains(&(node, id)), || {
+            format!("{} before {id} is durable", promise())
+        })
     }
 }
 
@@ -165,10 +213,16 @@ impl Invariants {
     fn nothing_falls(&mut self, node: NodeId, core: &Core) -> Checked {
         let now = (core.hard_state().term, core.commit_index());
         let before = self.seen.insert(node, now).unwrap_or_default();
-        ensure(now.0 >= before.0, || format!("term of node {node} falls from {} to {}", before.0, now.0))?;
-        ensure(now.1 >= before.1, || format!("commit index of node {node} falls from {} to {}", before.1, now.1))?;
+        ensure(now.0 >= before.0, || {
+            format!("term of node {node} falls from {} to {}", before.0, now.0)
+        })?;
+        ensure(now.1 >= before.1, || {
+            format!("commit index of node {node} falls from {} to {}", before.1, now.1)
+        })?;
         let last = core.log().last();
-        ensure(now.1 <= last.index, || format!("node {node} commits {} in a log that ends at {last}", now.1))
+        ensure(now.1 <= last.index, || {
+            format!("node {node} commits {} in a log that ends at {last}", now.1)
+        })
     }
 
     /// State machine safety: one entry per index, for ever.
@@ -176,7 +230,10 @@ impl Invariants {
         let commit = core.commit_index();
         let known = self.committed.last().index.min(commit);
         ensure(same_prefix(core.log(), &self.committed, known), || {
-            format!("state machine safety: node {node} committed another log up to {known} than was committed before")
+            format!(
+                "state machine safety: node {node} committed another log up to {known} than was \
+                 committed before"
+            )
         })?;
         if commit > known {
             // A leader that commits an entry may proceed to other members in the same step.
@@ -194,21 +251,34 @@ impl Invariants {
         let (last, Some(members)) = (self.committed.last(), &self.committed_by) else {
             return Ok(());
         };
-        let holders: Vec<NodeId> =
-            nodes.iter().filter(|node| same_prefix(&node.disk.log, &self.committed, last.index)).map(|node| node.id).collect();
+        let holders: Vec<NodeId> = nodes
+            .iter()
+            .filter(|node| same_prefix(&node.disk.log, &self.committed, last.index))
+            .map(|node| node.id)
+            .collect();
         ensure(elects(members, &holders), || {
-            format!("acknowledged means durable: {last} is committed, but durable on {holders:?} only, with {members:?}")
+            format!(
+                "acknowledged means durable: {last} is committed, but durable on {holders:?} only, \
+                 with {members:?}"
+            )
         })
     }
 
-    /// Leader completeness: a leader's log contains all entries that were committed in its term or earlier.
+    /// Leader completeness: a leader's log contains all entries that were committed in its term or
+    /// earlier.
     fn leaders_are_complete(&self, nodes: &[Node]) -> Checked {
-        for (node, core) in running(nodes).filter(|(_, core)| core.role().kind() == RoleKind::Leader) {
+        for (node, core) in
+            running(nodes).filter(|(_, core)| core.role().kind() == RoleKind::Leader)
+        {
             let term = core.hard_state().term;
-            let committed = self.committed_in.iter().take_while(|committed_in| **committed_in <= term).count();
+            let committed =
+                self.committed_in.iter().take_while(|committed_in| **committed_in <= term).count();
             let index = LogIndex(committed as u64);
             ensure(same_prefix(core.log(), &self.committed, index), || {
-                format!("leader completeness: node {node} leads in term {term} without all that was committed up to {index}")
+                format!(
+                    "leader completeness: node {node} leads in term {term} without all that was \
+                     committed up to {index}"
+                )
             })?;
         }
         Ok(())
@@ -217,13 +287,18 @@ impl Invariants {
 
 /// Two logs that share an entry are equal up to it. This includes the logs on disk.
 fn log_matching(nodes: &[Node]) -> Checked {
-    let logs: Vec<(NodeId, &LogView)> =
-        running(nodes).map(|(node, core)| (node, core.log())).chain(nodes.iter().map(|node| (node.id, &node.disk.log))).collect();
+    let logs: Vec<(NodeId, &LogView)> = running(nodes)
+        .map(|(node, core)| (node, core.log()))
+        .chain(nodes.iter().map(|node| (node.id, &node.disk.log)))
+        .collect();
     for (i, (one, log)) in logs.iter().enumerate() {
         for (other, twin) in &logs[i + 1..] {
             let agreed = last_common(log, twin);
             ensure(same_prefix(log, twin, agreed), || {
-                format!("log matching: nodes {one} and {other} hold the same entry at {agreed} but not the same log before it")
+                format!(
+                    "log matching: nodes {one} and {other} hold the same entry at {agreed} but not \
+                     the same log before it"
+                )
             })?;
         }
     }
@@ -236,12 +311,14 @@ fn running(nodes: &[Node]) -> impl Iterator<Item = (NodeId, &Core)> {
 
 fn last_common(one: &LogView, other: &LogView) -> LogIndex {
     let shorter = one.last().index.min(other.last().index).0;
-    let common = (1..=shorter).rev().find(|index| one.term_at(LogIndex(*index)) == other.term_at(LogIndex(*index)));
+    let common = (1..=shorter)
+        .rev()
+        .find(|index| one.term_at(LogIndex(*index)) == other.term_at(LogIndex(*index)));
     LogIndex(common.unwrap_or(0))
 }
 
-/// True if two logs are equal up to an index. The prefix hashes decide. They also cover payloads, so where a payload is not in
-/// memory, the ids are compared instead.
+/// True if two logs are equal up to an index. The prefix hashes decide. They also cover payloads,
+/// so where a payload is not in memory, the ids are compared instead.
 fn same_prefix(one: &LogView, other: &LogView, index: LogIndex) -> bool {
     let (left, right) = (one.hash_at(index), other.hash_at(index));
     if left.is_none() || right.is_none() || left == right {
@@ -264,5 +341,8 @@ fn copy_entry(from: &LogView, index: LogIndex, to: &mut LogView) {
 
 /// The id of every entry.
 pub fn log_ids(log: &LogView) -> impl Iterator<Item = LogId> {
-    (1..=log.last().index.0).map(|index| LogId { term: log.term_at(LogIndex(index)).unwrap_or_default(), index: LogIndex(index) })
+    (1..=log.last().index.0).map(|index| LogId {
+        term: log.term_at(LogIndex(index)).unwrap_or_default(),
+        index: LogIndex(index),
+    })
 }

@@ -1,7 +1,7 @@
 //! Events as one stable line each, for snapshots and reports.
 //!
-//! The lines are built from typed values field by field, never from `Debug` or log text. So a renamed variant or a reworded log
-//! message changes no snapshot.
+//! The lines are built from typed values field by field, never from `Debug` or log text. So a
+//! renamed variant or a reworded log message changes no snapshot.
 
 use squall_raft::core::RequestError;
 use squall_raft::core::handover::HandoverError;
@@ -17,7 +17,10 @@ use super::event::Event;
 /// One line for one event.
 pub fn event(cluster: &Cluster, event: &Event) -> String {
     let name = |ticket: &squall_raft::process::RequestId| {
-        usize::try_from(ticket.0).ok().and_then(|ticket| cluster.requests.get(ticket)).map_or("?", |(name, _)| name.as_str())
+        usize::try_from(ticket.0)
+            .ok()
+            .and_then(|ticket| cluster.requests.get(ticket))
+            .map_or("?", |(name, _)| name.as_str())
     };
     match event {
         Event::Arrived(m) => format!("{} arrives: {}", link(m), message(m)),
@@ -28,26 +31,43 @@ pub fn event(cluster: &Cluster, event: &Event) -> String {
         Event::Written(node, id, what) => format!("{node} writes #{} {}", id.seq, persist(what)),
         Event::Durable(node, id) => format!("{node} is durable up to #{}", id.seq),
         Event::Observed(node, what) => format!("{node} {}", observation(what)),
-        Event::Members(node, index, new) => format!("{node} has members {} from {index} on", members(new)),
+        Event::Members(node, index, new) => {
+            format!("{node} has members {} from {index} on", members(new))
+        }
         Event::Wanted(node, id) => format!("{node} wants to read {id} back"),
         Event::Repairs(node, id) => format!("{node} writes the payload of {id} again"),
-        Event::Proposed(node, ticket, id) => format!("{node} gives {} the place {id}", name(ticket)),
-        Event::ReadReady(node, ticket, index) => format!("{node} may answer {} at {index}", name(ticket)),
+        Event::Proposed(node, ticket, id) => {
+            format!("{node} gives {} the place {id}", name(ticket))
+        }
+        Event::ReadReady(node, ticket, index) => {
+            format!("{node} may answer {} at {index}", name(ticket))
+        }
         Event::Campaigning(node, ticket) => format!("{node} obeys {}", name(ticket)),
         Event::Forwarded(node, ticket) => format!("{node} forwards {}", name(ticket)),
-        Event::Refused(node, ticket, why) => format!("{node} refuses {}: {}", name(ticket), request_error(*why)),
+        Event::Refused(node, ticket, why) => {
+            format!("{node} refuses {}: {}", name(ticket), request_error(*why))
+        }
         Event::ChangeRefused(node, ticket, why) => {
             let verb = if *why == ChangeError::Replaced { "gives up" } else { "refuses" };
             format!("{node} {verb} {}: {}", name(ticket), change_error(why))
         }
-        Event::HandedOver(node, ticket, to) => format!("{node} ends {}: {to} takes over", name(ticket)),
+        Event::HandedOver(node, ticket, to) => {
+            format!("{node} ends {}: {to} takes over", name(ticket))
+        }
         Event::NotHandedOver(node, ticket, why) => {
-            let verb = if matches!(why, HandoverError::TooLate(_)) { "gives up" } else { "refuses" };
+            let verb =
+                if matches!(why, HandoverError::TooLate(_)) { "gives up" } else { "refuses" };
             format!("{node} {verb} {}: {}", name(ticket), handover_error(*why))
         }
-        Event::Abandoned(node, ticket) => format!("{node} leaves the outcome of {} open", name(ticket)),
-        Event::Crashed(node, writes, held) => format!("{node} crashes; {writes} writes and {held} held messages are lost"),
-        Event::Started(node, state, last) => format!("{node} starts with {}, log up to {last}", hard(state)),
+        Event::Abandoned(node, ticket) => {
+            format!("{node} leaves the outcome of {} open", name(ticket))
+        }
+        Event::Crashed(node, writes, held) => {
+            format!("{node} crashes; {writes} writes and {held} held messages are lost")
+        }
+        Event::Started(node, state, last) => {
+            format!("{node} starts with {}, log up to {last}", hard(state))
+        }
     }
 }
 
@@ -59,7 +79,12 @@ pub fn node(node: &Node) -> String {
     };
     let log = terms(super::invariants::log_ids(core.log()));
     let role = role(core.role().kind());
-    format!("{} {role:9} {}, commit {}, log [{log}], disk [{disk}]", node.id, hard(&core.hard_state()), core.commit_index())
+    format!(
+        "{} {role:9} {}, commit {}, log [{log}], disk [{disk}]",
+        node.id,
+        hard(&core.hard_state()),
+        core.commit_index()
+    )
 }
 
 fn terms(ids: impl Iterator<Item = LogId>) -> String {
@@ -73,22 +98,29 @@ fn link(message: &Message) -> String {
 fn message(message: &Message) -> String {
     let envelope = &message.envelope;
     let body = match &message.body {
-        Body::RequestPreVote { proposed, last } => format!("request-pre-vote for term {proposed}, last {last}"),
+        Body::RequestPreVote { proposed, last } => {
+            format!("request-pre-vote for term {proposed}, last {last}")
+        }
         Body::PreVote { proposed, granted } => {
             format!("{} for term {proposed}", if *granted { "pre-vote" } else { "no pre-vote" })
         }
         Body::RequestVote { last } => format!("request-vote, last {last}"),
         Body::RequestHandedVote { last } => format!("request-handed-vote, last {last}"),
         Body::Vote { granted } => (if *granted { "vote" } else { "no vote" }).to_owned(),
-        Body::Append { prev, entries: new, commit } => format!("append behind {prev} [{}], commit {commit}", entries(new)),
+        Body::Append { prev, entries: new, commit } => {
+            format!("append behind {prev} [{}], commit {commit}", entries(new))
+        }
         Body::Appended { matched } => format!("appended up to {matched}"),
         Body::Rejected { prev, hint } => format!("rejected {prev}, hint {hint}"),
         Body::Forward { command } => format!("forward {}", String::from_utf8_lossy(command)),
         Body::Heartbeat { commit } => format!("heartbeat, commit {commit}"),
-        Body::HeartbeatAck { tail, matched } => format!("heartbeat-ack, tail {tail}, matched {matched}"),
+        Body::HeartbeatAck { tail, matched } => {
+            format!("heartbeat-ack, tail {tail}, matched {matched}")
+        }
         other => other.kind().to_owned(),
     };
-    let round = if envelope.round > 0 { format!(" round {}", envelope.round) } else { String::new() };
+    let round =
+        if envelope.round > 0 { format!(" round {}", envelope.round) } else { String::new() };
     format!("t{}{round} {body}", envelope.term)
 }
 
@@ -105,13 +137,16 @@ fn entry(entry: &Entry) -> String {
     }
 }
 
-/// The voters, then `and` with the outgoing ones, then the learners. Expectations use the same words.
+/// The voters, then `and` with the outgoing ones, then the learners. Expectations use the same
+/// words.
 pub fn members(members: &Configuration) -> String {
     let list = |before: &str, nodes: &[NodeId]| {
         let nodes: Vec<String> = nodes.iter().map(NodeId::to_string).collect();
         if nodes.is_empty() { String::new() } else { format!("{before}{}", nodes.join(" ")) }
     };
-    list("", members.voters()) + &list(" and ", members.outgoing()) + &list(", learners ", members.learners())
+    list("", members.voters())
+        + &list(" and ", members.outgoing())
+        + &list(", learners ", members.learners())
 }
 
 fn persist(what: &Persist) -> String {
@@ -123,32 +158,48 @@ fn persist(what: &Persist) -> String {
 }
 
 fn hard(state: &HardState) -> String {
-    format!("term {} vote {}", state.term, state.vote.map_or("none".to_owned(), |node| node.to_string()))
+    format!(
+        "term {} vote {}",
+        state.term,
+        state.vote.map_or("none".to_owned(), |node| node.to_string())
+    )
 }
 
 fn observation(what: &Observation) -> String {
     match *what {
         Observation::Recovered { last, .. } => format!("recovers up to {last}"),
         Observation::TermAdopted { term } => format!("adopts term {term}"),
-        Observation::RoleChanged { term, role: kind } => format!("becomes {} in term {term}", role(kind)),
+        Observation::RoleChanged { term, role: kind } => {
+            format!("becomes {} in term {term}", role(kind))
+        }
         Observation::Voted { term, candidate } => format!("votes for {candidate} in term {term}"),
         Observation::Appended { id, .. } => format!("appends {id}"),
         Observation::Truncated { last, from } => format!("truncates from {from} to {last}"),
         Observation::Committed { index, .. } => format!("commits up to {index}"),
         Observation::Applied { index, .. } => format!("applies {index}"),
-        Observation::SessionDeduplicated { index, .. } => format!("drops a session's repetition at {index}"),
-        Observation::ReadsServed { round, index } => format!("serves reads by round {round} at {index}"),
+        Observation::SessionDeduplicated { index, .. } => {
+            format!("drops a session's repetition at {index}")
+        }
+        Observation::ReadsServed { round, index } => {
+            format!("serves reads by round {round} at {index}")
+        }
         Observation::Refused { reason } => format!("refuses a message: {reason}"),
         Observation::ForwardSettled { index } => format!("settles at {index} what it forwarded"),
-        Observation::Batched { first, last } => format!("writes and sends {first} to {last} together"),
+        Observation::Batched { first, last } => {
+            format!("writes and sends {first} to {last} together")
+        }
         Observation::Fetched { first, last } => format!("has read {first} to {last} back"),
         Observation::RotFound { id } => format!("reads back that {id} has rotted"),
         Observation::Mended { id } => format!("has the payload of {id} again"),
         Observation::LimitBound { limit } => format!("is bound by {limit}"),
         Observation::Busy => "is busy".to_owned(),
         Observation::QuorumLost { term } => format!("has heard from no quorum in term {term}"),
-        Observation::LeaderDiskStalled { term } => format!("gives term {term} up: its disk is stalled"),
-        Observation::CampaignWithheld { term } => format!("does not campaign in term {term}: its disk is stalled"),
+        Observation::LeaderDiskStalled { term } => {
+            format!("gives term {term} up: its disk is stalled")
+        }
+        Observation::CampaignWithheld { term } => {
+            format!("does not campaign in term {term}: its disk is stalled")
+        }
         Observation::CampaignOrdered { term } => format!("is told to campaign in term {term}"),
         Observation::TookOver { term } => format!("takes over from the leader of term {term}"),
         Observation::ReadByLease { index } => format!("relies on its lease at {index}"),
@@ -169,7 +220,10 @@ pub const fn role(role: RoleKind) -> &'static str {
 fn request_error(why: RequestError) -> String {
     match why {
         RequestError::NotLeader { leader } => {
-            format!("not the leader, which is {}", leader.map_or("unknown".to_owned(), |NodeId(node)| node.to_string()))
+            format!(
+                "not the leader, which is {}",
+                leader.map_or("unknown".to_owned(), |NodeId(node)| node.to_string())
+            )
         }
         RequestError::Busy => "busy".to_owned(),
         RequestError::TooLarge => "too large".to_owned(),
@@ -182,7 +236,10 @@ fn change_error(why: &ChangeError) -> String {
         ChangeError::UnderWay => "another change is under way, or the leader is new".to_owned(),
         ChangeError::Replaced => "a later change takes its place".to_owned(),
         ChangeError::Silent(nodes) => {
-            format!("no quorum without the silent {}", nodes.iter().map(NodeId::to_string).collect::<Vec<_>>().join(" "))
+            format!(
+                "no quorum without the silent {}",
+                nodes.iter().map(NodeId::to_string).collect::<Vec<_>>().join(" ")
+            )
         }
         other => other.to_string(),
     }

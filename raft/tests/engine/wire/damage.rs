@@ -44,7 +44,11 @@ fn every_flipped_bit_is_told() {
             let mut flipped = stream.clone();
             flipped[bit / 8] ^= 1 << (bit % 8);
             let heard = Heard::from_pieces(TIGHT, [&flipped[..]]);
-            assert!(heard.end.is_err() && heard.incoming.is_empty(), "{}, bit {bit}: {heard:?}", sample.name);
+            assert!(
+                heard.end.is_err() && heard.incoming.is_empty(),
+                "{}, bit {bit}: {heard:?}",
+                sample.name
+            );
         }
     }
 }
@@ -76,12 +80,17 @@ fn damage_behind_a_right_checksum_is_an_error_or_another_message() {
 
 #[test]
 fn no_payload_of_a_message_may_be_cut() {
-    for sample in samples().into_iter().filter(|sample| matches!(sample.said, Incoming::Message(_))) {
+    for sample in samples().into_iter().filter(|sample| matches!(sample.said, Incoming::Message(_)))
+    {
         let stream = encoded(&sample.said, &Limits::default());
         for len in 0..stream.len() - HEADER_LEN {
             let cut = reframed(Kind::Message, &stream[HEADER_LEN..HEADER_LEN + len]);
             let heard = Heard::from_pieces(Limits::default(), [&cut[..]]);
-            assert!(matches!(heard.end, Err(CodecError::Wire(_))), "{} cut to {len}: {heard:?}", sample.name);
+            assert!(
+                matches!(heard.end, Err(CodecError::Wire(_))),
+                "{} cut to {len}: {heard:?}",
+                sample.name
+            );
         }
     }
 }
@@ -90,13 +99,20 @@ fn no_payload_of_a_message_may_be_cut() {
 fn a_foreign_header_is_told_by_its_first_wrong_field() {
     let frame = |error| CodecError::Frame(error);
     assert_eq!(error(b"GET / HTTP/1.1"), frame(FrameError::Magic { found: *b"GE" }));
-    assert_eq!(error(&header(99, 2, u32::MAX)), frame(FrameError::Version { found: 2, supported: VERSION }));
+    assert_eq!(
+        error(&header(99, 2, u32::MAX)),
+        frame(FrameError::Version { found: 2, supported: VERSION })
+    );
     for kind in [0, 8, 255] {
         assert_eq!(error(&header(kind, 1, u32::MAX)), frame(FrameError::Kind { found: kind }));
     }
-    let too_long = FrameError::TooLong { found: TIGHT.frame_bytes_max + 1, max: TIGHT.frame_bytes_max };
+    let too_long =
+        FrameError::TooLong { found: TIGHT.frame_bytes_max + 1, max: TIGHT.frame_bytes_max };
     assert_eq!(error(&header(7, 1, TIGHT.frame_bytes_max + 1)), frame(too_long));
-    assert!(matches!(error(&header(7, 1, 0)), CodecError::Frame(FrameError::Checksum { found: 0, .. })));
+    assert!(matches!(
+        error(&header(7, 1, 0)),
+        CodecError::Frame(FrameError::Checksum { found: 0, .. })
+    ));
     assert_eq!(frame(too_long).to_string(), "frame payload: found 513 bytes, expected at most 512");
 }
 

@@ -1,9 +1,10 @@
-//! Encoded messages are fed into a core, between timers, disk events and client requests. Tests and the fuzzer (`raft/fuzz`)
-//! share this check. The core must not panic, a refused message must change nothing, committed entries must stay, and every
-//! message that the core sends must be encodable.
+//! Encoded messages are fed into a core, between timers, disk events and client requests. Tests and
+//! the fuzzer (`raft/fuzz`) share this check. The core must not panic, a refused message must
+//! change nothing, committed entries must stay, and every message that the core sends must be
+//! encodable.
 //!
-//! The bytes are a list of steps. Each step has a number, and some have a length and a payload. Most messages get a matching
-//! envelope, because a fuzzer hardly ever guesses a cluster's id.
+//! The bytes are a list of steps. Each step has a number, and some have a length and a payload.
+//! Most messages get a matching envelope, because a fuzzer hardly ever guesses a cluster's id.
 //! Not here: the bytes of a connection ([`super::hostile`]).
 
 use bytes::{Bytes, BytesMut};
@@ -21,7 +22,8 @@ const CLUSTER: ClusterId = ClusterId(0x5a11);
 const ME: NodeId = NodeId(1);
 const BOOT: BootNumber = BootNumber(1);
 
-/// The core's timer fires. This constant and the next ones are step numbers; all other numbers are messages.
+/// The core's timer fires. This constant and the next ones are step numbers; all other numbers are
+/// messages.
 pub const TIMER: u8 = 0;
 /// All writes become durable.
 pub const DURABLE: u8 = 1;
@@ -29,7 +31,8 @@ const PROPOSE: u8 = 2;
 const READ: u8 = 3;
 const CAMPAIGN: u8 = 4;
 
-/// A message with this step number keeps its envelope. For higher numbers, the number determines the envelope.
+/// A message with this step number keeps its envelope. For higher numbers, the number determines
+/// the envelope.
 pub const AS_IT_IS: u8 = 5;
 
 /// The message comes from node 2, in the core's own term.
@@ -79,9 +82,9 @@ impl Fed {
                 self.input(Input::Timer);
             }
             DURABLE => self.input(Input::Durable(self.written)),
-            PROPOSE => {
-                self.input(Input::Propose(Proposal { ticket, command: Bytes::from_static(b"x"), may_forward: true }.into()))
-            }
+            PROPOSE => self.input(Input::Propose(
+                Proposal { ticket, command: Bytes::from_static(b"x"), may_forward: true }.into(),
+            )),
             READ => self.input(Input::Read { ticket }),
             CAMPAIGN => self.input(Input::Campaign { ticket }),
             _ => {
@@ -120,18 +123,30 @@ impl Fed {
                 _ => {}
             }
         }
-        let was_refused = effects.iter().any(|effect| matches!(effect, Effect::Observe(Observation::Refused { .. })));
-        assert!(!was_refused || self.core == before, "a refused message changed {before:?} into {:?}", self.core);
+        let was_refused = effects
+            .iter()
+            .any(|effect| matches!(effect, Effect::Observe(Observation::Refused { .. })));
+        assert!(
+            !was_refused || self.core == before,
+            "a refused message changed {before:?} into {:?}",
+            self.core
+        );
         assert!(self.core.hard_state().term >= before.hard_state().term, "the term falls");
         assert!(self.core.commit_index() >= before.commit_index(), "the commit index falls");
         let committed = before.commit_index();
-        assert_eq!(self.core.log().hash_at(committed), before.log().hash_at(committed), "what was committed changes");
+        assert_eq!(
+            self.core.log().hash_at(committed),
+            before.log().hash_at(committed),
+            "what was committed changes"
+        );
     }
 }
 
 fn decoded(payload: &[u8]) -> Option<Message> {
     let mut receiver = Receiver::new(Limits::default());
-    frame::encode(Kind::Message, receiver.buffer(), payload.len(), |into| into.copy_from_slice(payload));
+    frame::encode(Kind::Message, receiver.buffer(), payload.len(), |into| {
+        into.copy_from_slice(payload)
+    });
     match receiver.next() {
         Ok(Some(Incoming::Message(message))) => Some(message),
         _ => None,
@@ -139,5 +154,6 @@ fn decoded(payload: &[u8]) -> Option<Message> {
 }
 
 fn can_be_said(message: &Message) {
-    encode_message(message, &Limits::default(), &mut BytesMut::new()).expect("what a core says is short enough to be sent");
+    encode_message(message, &Limits::default(), &mut BytesMut::new())
+        .expect("what a core says is short enough to be sent");
 }

@@ -1,16 +1,19 @@
-//! Properties that hold for any bytes on a connection. Tests and the fuzzer (`raft/fuzz`) share these checks.
+//! Properties that hold for any bytes on a connection. Tests and the fuzzer (`raft/fuzz`) share
+//! these checks.
 //!
-//! Random bytes hardly ever pass a checksum. So they are also read as a list of payloads that get correct headers. That reaches the
-//! code after the frames.
+//! Random bytes hardly ever pass a checksum. So they are also read as a list of payloads that get
+//! correct headers. That reaches the code after the frames.
 
 use bytes::BytesMut;
 use squall_raft::server::codec::{
-    Heard, Incoming, Limits, TooLong, encode_hello, encode_message, encode_ping, encode_reply, encode_request,
+    Heard, Incoming, Limits, TooLong, encode_hello, encode_message, encode_ping, encode_reply,
+    encode_request,
 };
 use squall_raft::server::frame::{self, Kind};
 
 /// Limits so small that few bytes reach each of them.
-pub const TIGHT: Limits = Limits { frame_bytes_max: 512, message_bytes_max: 2_048, part_bytes: 256 };
+pub const TIGHT: Limits =
+    Limits { frame_bytes_max: 512, message_bytes_max: 2_048, part_bytes: 256 };
 
 /// Checks the bytes as they are, and as payloads of intact frames.
 pub fn check(data: &[u8]) {
@@ -18,7 +21,8 @@ pub fn check(data: &[u8]) {
     check_stream(&framed(data));
 }
 
-/// A stream must decode to the same messages however it is cut, and every decoded message must be encodable again.
+/// A stream must decode to the same messages however it is cut, and every decoded message must be
+/// encodable again.
 pub fn check_stream(stream: &[u8]) -> Heard {
     let heard = Heard::from_pieces(TIGHT, [stream]);
     assert_eq!(Heard::from_pieces(TIGHT, stream.chunks(1)), heard, "byte by byte");

@@ -1,11 +1,14 @@
-//! Long messages in parts: with other messages in between, and with every error that a faulty sender can make.
+//! Long messages in parts: with other messages in between, and with every error that a faulty
+//! sender can make.
 
 use bytes::{Bytes, BytesMut};
 use squall_raft::config;
 use squall_raft::entry::{Entry, Payload};
 use squall_raft::message::{Body, Envelope, Message};
 use squall_raft::node::request::Request;
-use squall_raft::server::codec::{CodecError, Heard, Incoming, Limits, Parts, Receiver, encode_message, encode_ping};
+use squall_raft::server::codec::{
+    CodecError, Heard, Incoming, Limits, Parts, Receiver, encode_message, encode_ping,
+};
 use squall_raft::server::frame::{HEADER_LEN, Kind, encode};
 use squall_raft::server::wire::{ENTRY_BYTES, ENVELOPE_BYTES};
 use squall_raft::types::{BootNumber, ClusterId, Incarnation, LogId, NodeId, Peer, Term};
@@ -48,7 +51,10 @@ fn control_messages_overtake_a_long_one() {
     }
     assert_eq!(expected.len(), 4 * others.len(), "four parts and a last one");
     expected.push(said);
-    assert_eq!(Heard::from_pieces(TIGHT, stream.chunks(33)), Heard { incoming: expected, end: Ok(()) });
+    assert_eq!(
+        Heard::from_pieces(TIGHT, stream.chunks(33)),
+        Heard { incoming: expected, end: Ok(()) }
+    );
 }
 
 #[test]
@@ -79,7 +85,10 @@ fn no_frame_is_longer_than_a_part() {
             assert!(stream.len() - before <= 12 + TIGHT.part_bytes as usize, "{len}");
             assert!(stream.len() > before, "{len}: every frame says something");
         }
-        assert_eq!(Heard::from_pieces(TIGHT, [&stream[..]]), Heard { incoming: vec![said], end: Ok(()) });
+        assert_eq!(
+            Heard::from_pieces(TIGHT, [&stream[..]]),
+            Heard { incoming: vec![said], end: Ok(()) }
+        );
     }
 }
 
@@ -90,14 +99,25 @@ fn a_command_keeps_no_receive_buffer_alive() {
     let mut receiver = Receiver::new(limits);
     for len in [100, 1_024, 4_000, 16_000, 60_000] {
         let entry = Entry { id: LogId::new(1, 1), payload: Payload::Command(vec![7; len].into()) };
-        let body = Body::Append { prev: LogId::default(), entries: [entry].into(), commit: LogId::default().index };
+        let body = Body::Append {
+            prev: LogId::default(),
+            entries: [entry].into(),
+            commit: LogId::default().index,
+        };
         let message = Message { envelope: Envelope { term: Term(1), ..Envelope::default() }, body };
         encode_message(&message, &limits, receiver.buffer()).expect("it is short enough");
-        let Ok(Some(Incoming::Message(Message { body: Body::Append { entries, .. }, .. }))) = receiver.next() else {
+        let Ok(Some(Incoming::Message(Message { body: Body::Append { entries, .. }, .. }))) =
+            receiver.next()
+        else {
             panic!("found no append, expected one")
         };
-        let Payload::Command(command) = &entries[0].payload else { panic!("found no command, expected one") };
-        assert!(command.is_unique(), "found a command of {len} bytes that shares the receive buffer");
+        let Payload::Command(command) = &entries[0].payload else {
+            panic!("found no command, expected one")
+        };
+        assert!(
+            command.is_unique(),
+            "found a command of {len} bytes that shares the receive buffer"
+        );
     }
 }
 
@@ -107,14 +127,24 @@ fn parts_out_of_order_are_told() {
         let mut stream = BytesMut::new();
         part(frame, found, Kind::Request, b"a", &mut stream);
         let kind = Kind::Request;
-        let expected = CodecError::UnexpectedPart { found, found_kind: kind, expected: 0, expected_kind: kind };
+        let expected = CodecError::UnexpectedPart {
+            found,
+            found_kind: kind,
+            expected: 0,
+            expected_kind: kind,
+        };
         assert_eq!(refusal(&stream), expected);
     }
     for (found, found_kind) in [(0, Kind::Request), (2, Kind::Request), (1, Kind::Message)] {
         let mut stream = BytesMut::new();
         part(Kind::Part, 0, Kind::Request, b"a", &mut stream);
         part(Kind::Part, found, found_kind, b"b", &mut stream);
-        let expected = CodecError::UnexpectedPart { found, found_kind, expected: 1, expected_kind: Kind::Request };
+        let expected = CodecError::UnexpectedPart {
+            found,
+            found_kind,
+            expected: 1,
+            expected_kind: Kind::Request,
+        };
         assert_eq!(refusal(&stream), expected);
     }
 }
@@ -128,7 +158,10 @@ fn what_has_no_parts_comes_in_none() {
     }
     let mut empty = BytesMut::new();
     part(Kind::Part, 0, Kind::Request, b"", &mut empty);
-    assert_eq!(refusal(&empty), CodecError::InvalidPart { found_kind: Kind::Request as u8, found: 5 });
+    assert_eq!(
+        refusal(&empty),
+        CodecError::InvalidPart { found_kind: Kind::Request as u8, found: 5 }
+    );
     for len in 0..5u8 {
         let mut short = BytesMut::new();
         encode(Kind::Part, &mut short, len.into(), |payload| payload.fill(2));
@@ -155,26 +188,42 @@ fn a_stream_that_ends_between_parts_is_cut_off() {
     assert_eq!(refusal(&stream), CodecError::CutOff { found: 2 });
     encode_ping(&mut stream);
     let heard = Heard::from_pieces(TIGHT, [&stream[..]]);
-    assert_eq!(heard, Heard { incoming: vec![Incoming::Ping], end: Err(CodecError::CutOff { found: 2 }) });
+    assert_eq!(
+        heard,
+        Heard { incoming: vec![Incoming::Ping], end: Err(CodecError::CutOff { found: 2 }) }
+    );
 }
 
-/// The limits assume a maximum size for envelopes and entries. Even the largest numbers must fit into it.
+/// The limits assume a maximum size for envelopes and entries. Even the largest numbers must fit
+/// into it.
 #[test]
 fn the_largest_numbers_fit_in_what_is_reckoned_for_them() {
     const SESSION_BYTES: usize = 25; // added by the applier before each command
     let peer = Peer { node: NodeId(u64::MAX), incarnation: Incarnation(u32::MAX) };
     let (term, boot) = (Term(u64::MAX), BootNumber(u32::MAX));
-    let envelope =
-        Envelope { cluster: ClusterId(u64::MAX), from: peer, to: peer, term, boot, session: u32::MAX, round: u64::MAX };
+    let envelope = Envelope {
+        cluster: ClusterId(u64::MAX),
+        from: peer,
+        to: peer,
+        term,
+        boot,
+        session: u32::MAX,
+        round: u64::MAX,
+    };
     let id = LogId::new(u64::MAX, u64::MAX);
-    let len = |body| encoded(&Incoming::Message(Message { envelope, body }), &WIDE).len() - HEADER_LEN;
+    let len =
+        |body| encoded(&Incoming::Message(Message { envelope, body }), &WIDE).len() - HEADER_LEN;
     let append = |command_bytes: &[usize]| {
         let first = u64::MAX - command_bytes.len() as u64;
         let entries = (1..).zip(command_bytes).map(|(nth, bytes)| Entry {
             id: LogId::new(u64::MAX, first + nth),
             payload: Payload::Command(vec![0; bytes + SESSION_BYTES].into()),
         });
-        len(Body::Append { prev: LogId::new(u64::MAX, first), entries: entries.collect(), commit: id.index })
+        len(Body::Append {
+            prev: LogId::new(u64::MAX, first),
+            entries: entries.collect(),
+            commit: id.index,
+        })
     };
     for body in [
         Body::RequestVote { last: id },
@@ -186,14 +235,16 @@ fn the_largest_numbers_fit_in_what_is_reckoned_for_them() {
         assert!(found <= ENVELOPE_BYTES, "{kind}: {found} of {ENVELOPE_BYTES}");
     }
     for command_bytes in [&[][..], &[0], &[64 << 20], &[1_000, 0, 100_000]] {
-        let reckoned = command_bytes.iter().map(|bytes| *bytes as u64 + ENTRY_BYTES).sum::<u64>() + ENVELOPE_BYTES;
+        let reckoned = command_bytes.iter().map(|bytes| *bytes as u64 + ENTRY_BYTES).sum::<u64>()
+            + ENVELOPE_BYTES;
         let found = append(command_bytes) as u64;
         assert!(found <= reckoned, "{command_bytes:?}: {found} of {reckoned}");
     }
 }
 
 /// Limits under which even a long message is one frame.
-const WIDE: Limits = Limits { frame_bytes_max: 1 << 30, message_bytes_max: 1 << 30, part_bytes: 1 << 30 };
+const WIDE: Limits =
+    Limits { frame_bytes_max: 1 << 30, message_bytes_max: 1 << 30, part_bytes: 1 << 30 };
 
 #[test]
 fn limits_that_contradict_each_other_are_refused_by_name() {
@@ -208,14 +259,22 @@ fn limits_that_contradict_each_other_are_refused_by_name() {
     ] {
         assert_eq!(limits.validate().unwrap_err().field, field);
     }
-    assert_eq!(TIGHT.carry(&config::Limits::default()).unwrap_err().field, "codec.message_bytes_max");
+    assert_eq!(
+        TIGHT.carry(&config::Limits::default()).unwrap_err().field,
+        "codec.message_bytes_max"
+    );
     let many = config::Limits { append_entries_max: 1 << 17, ..config::Limits::default() };
     assert_eq!(Limits::default().carry(&many).unwrap_err().field, "limits.append_entries_max");
 }
 
 #[test]
 fn a_message_needs_room_for_the_payloads_and_the_overhead_of_each_entry() {
-    let engine = config::Limits { append_bytes_max: 900, command_bytes_max: 800, append_entries_max: 50, ..Default::default() };
+    let engine = config::Limits {
+        append_bytes_max: 900,
+        command_bytes_max: 800,
+        append_entries_max: 50,
+        ..Default::default()
+    };
     let needed = u32::try_from(900 + 50 * ENTRY_BYTES + ENVELOPE_BYTES).expect("a few kilobytes");
     let carries = |message_bytes_max| Limits { message_bytes_max, ..TIGHT }.carry(&engine).is_ok();
     assert!(carries(needed) && !carries(needed - 1));

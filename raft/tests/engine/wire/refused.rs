@@ -10,7 +10,8 @@ use squall_raft::types::LogIndex;
 use crate::wire::protobuf::{fixed, nested, number, varint};
 
 /// Limits under which even a long message is one frame.
-const WIDE: Limits = Limits { frame_bytes_max: 1 << 20, message_bytes_max: 1 << 20, part_bytes: 1 << 20 };
+const WIDE: Limits =
+    Limits { frame_bytes_max: 1 << 20, message_bytes_max: 1 << 20, part_bytes: 1 << 20 };
 
 fn hear(kind: Kind, payload: &[u8]) -> Result<Incoming, WireError> {
     let mut stream = BytesMut::new();
@@ -57,7 +58,9 @@ fn heartbeat() -> Vec<(u64, Vec<u8>)> {
 
 /// A heartbeat with one field replaced.
 fn with(tag: u64, field: Vec<u8>) -> Vec<u8> {
-    let fields = heartbeat().into_iter().map(|(number, old)| if number == tag { field.clone() } else { old });
+    let fields = heartbeat()
+        .into_iter()
+        .map(|(number, old)| if number == tag { field.clone() } else { old });
     fields.flatten().collect()
 }
 
@@ -80,16 +83,26 @@ fn noop() -> Vec<u8> {
 
 #[test]
 fn a_message_by_hand_is_heard() {
-    let Ok(Incoming::Message(message)) = hear(Kind::Message, &with(0, vec![])) else { panic!("found no message") };
+    let Ok(Incoming::Message(message)) = hear(Kind::Message, &with(0, vec![])) else {
+        panic!("found no message")
+    };
     assert_eq!(message.body, Body::Heartbeat { commit: LogIndex(40) });
     let two = appending(&[entry(6, 43, noop()), entry(7, 44, nested(4, b"x"))]);
-    let Ok(Incoming::Message(message)) = hear(Kind::Message, &two) else { panic!("found no message") };
+    let Ok(Incoming::Message(message)) = hear(Kind::Message, &two) else {
+        panic!("found no message")
+    };
     assert!(matches!(message.body, Body::Append { entries, .. } if entries.len() == 2));
 }
 
 #[test]
 fn fields_of_later_releases_are_skipped() {
-    let later = [number(99, 1), fixed(98, 2), nested(97, b"later"), varint(96 << 3 | 3), varint(96 << 3 | 4)];
+    let later = [
+        number(99, 1),
+        fixed(98, 2),
+        nested(97, b"later"),
+        varint(96 << 3 | 3),
+        varint(96 << 3 | 4),
+    ];
     let payload = [later.concat(), with(0, vec![])].concat();
     assert_eq!(hear(Kind::Message, &payload), hear(Kind::Message, &with(0, vec![])));
     assert_eq!(hear(Kind::Ping, &later.concat()), Ok(Incoming::Ping));
@@ -102,8 +115,18 @@ fn a_message_of_a_later_release_is_skipped() {
 
 #[test]
 fn every_field_of_a_message_must_be_there() {
-    let names =
-        ["cluster", "from.node", "from.incarnation", "to.node", "to.incarnation", "term", "boot", "session", "round", "said"];
+    let names = [
+        "cluster",
+        "from.node",
+        "from.incarnation",
+        "to.node",
+        "to.incarnation",
+        "term",
+        "boot",
+        "session",
+        "round",
+        "said",
+    ];
     for ((tag, _), name) in heartbeat().into_iter().zip(names) {
         assert_eq!(missing(Kind::Message, &with(tag, vec![])), format!("message.{name}"));
     }
@@ -118,12 +141,18 @@ fn every_field_of_a_message_must_be_there() {
         (appending(&[entry(6, 43, vec![])]), "message.append.entries.payload"),
         (saying(nested(14, &nested(2, &pair(1, 1)))), "message.rejected.prev"),
         (saying(nested(14, &number(1, 1))), "message.rejected.hint"),
-        (saying(nested(14, &[number(1, 1), nested(2, &[])].concat())), "message.rejected.hint.term"),
+        (
+            saying(nested(14, &[number(1, 1), nested(2, &[])].concat())),
+            "message.rejected.hint.term",
+        ),
         (saying(nested(13, &number(2, 1))), "message.heartbeat_ack.tail"),
         (saying(nested(13, &number(1, 1))), "message.heartbeat_ack.matched"),
         (saying(nested(17, &nested(2, &pair(1, 1)))), "message.request_pre_vote.proposed"),
         (saying(nested(17, &number(1, 1))), "message.request_pre_vote.last"),
-        (saying(nested(17, &[number(1, 1), nested(2, &[])].concat())), "message.request_pre_vote.last.term"),
+        (
+            saying(nested(17, &[number(1, 1), nested(2, &[])].concat())),
+            "message.request_pre_vote.last.term",
+        ),
         (saying(nested(18, &number(2, 1))), "message.pre_vote.proposed"),
         (saying(nested(18, &number(1, 1))), "message.pre_vote.granted"),
         (saying(nested(20, &number(2, 1))), "message.snapshot.last"),
@@ -148,7 +177,11 @@ fn every_field_of_the_others_must_be_there() {
         (Kind::Request, of(nested(3, &number(2, 1))), "request.command.session"),
         (Kind::Request, of(nested(3, &number(1, 1))), "request.command.sequence"),
         (Kind::Request, of(nested(3, &pair(1, 1))), "request.command.first_outstanding"),
-        (Kind::Request, of(nested(3, &[pair(1, 1), number(3, 1)].concat())), "request.command.command"),
+        (
+            Kind::Request,
+            of(nested(3, &[pair(1, 1), number(3, 1)].concat())),
+            "request.command.command",
+        ),
         (Kind::Reply, nested(6, &[]), "reply.id"),
         (Kind::Reply, id.clone(), "reply.told"),
         (Kind::Reply, of(nested(3, &nested(2, b""))), "reply.applied.index"),
@@ -168,10 +201,19 @@ fn numbers_of_more_than_32_bits_are_refused_not_cut_off() {
     for found in [LARGE, LARGE + 1, u64::MAX] {
         assert_eq!(invalid(Kind::Message, &with(7, number(7, found))), ("message.boot", found));
         assert_eq!(invalid(Kind::Message, &with(8, number(8, found))), ("message.session", found));
-        assert_eq!(invalid(Kind::Message, &with(3, number(3, found))), ("message.from.incarnation", found));
-        assert_eq!(invalid(Kind::Message, &with(5, number(5, found))), ("message.to.incarnation", found));
+        assert_eq!(
+            invalid(Kind::Message, &with(3, number(3, found))),
+            ("message.from.incarnation", found)
+        );
+        assert_eq!(
+            invalid(Kind::Message, &with(5, number(5, found))),
+            ("message.to.incarnation", found)
+        );
         let hello = [fixed(1, 9), number(3, 2)].concat();
-        assert_eq!(invalid(Kind::Hello, &[hello.clone(), number(4, found)].concat()), ("hello.boot", found));
+        assert_eq!(
+            invalid(Kind::Hello, &[hello.clone(), number(4, found)].concat()),
+            ("hello.boot", found)
+        );
         let from = [hello, nested(2, &pair(1, found)), number(4, 0)].concat();
         assert_eq!(invalid(Kind::Hello, &from), ("hello.from.incarnation", found));
     }
@@ -181,7 +223,10 @@ fn numbers_of_more_than_32_bits_are_refused_not_cut_off() {
 #[test]
 fn term_0_says_nothing() {
     assert_eq!(invalid(Kind::Message, &with(6, number(6, 0))), ("message.term", 0));
-    assert_eq!(invalid(Kind::Message, &appending(&[entry(0, 43, noop())])), ("message.append.entries.term", 0));
+    assert_eq!(
+        invalid(Kind::Message, &appending(&[entry(0, 43, noop())])),
+        ("message.append.entries.term", 0)
+    );
 }
 
 #[test]
@@ -199,14 +244,20 @@ fn entries_that_do_not_follow_each_other_are_refused() {
         assert_eq!(invalid(Kind::Message, &appending(&entries)), (field, found));
     }
     let behind_the_last = [pair(6, u64::MAX), number(3, 0), entry(6, 0, noop())].concat();
-    assert_eq!(invalid(Kind::Message, &saying(nested(10, &behind_the_last))), ("message.append.entries.index", 0));
+    assert_eq!(
+        invalid(Kind::Message, &saying(nested(10, &behind_the_last))),
+        ("message.append.entries.index", 0)
+    );
 }
 
 #[test]
 fn what_is_no_configuration_is_refused() {
     const FIELD: &str = "message.append.entries.configuration";
     let of = |sets: &[Vec<u8>]| appending(&[entry(6, 43, nested(5, &sets.concat()))]);
-    assert!(hear(Kind::Message, &of(&[number(1, 5), number(1, 2)])).is_ok(), "unpacked and unsorted, but one");
+    assert!(
+        hear(Kind::Message, &of(&[number(1, 5), number(1, 2)])).is_ok(),
+        "unpacked and unsorted, but one"
+    );
     for (sets, found) in [
         (vec![], 0),
         (vec![number(2, 1)], 0),
@@ -220,15 +271,26 @@ fn what_is_no_configuration_is_refused() {
     }
 }
 
-/// Each entry takes 2 bytes on the wire and 70 bytes in memory. An attacker could exploit this ratio.
+/// Each entry takes 2 bytes on the wire and 70 bytes in memory. An attacker could exploit this
+/// ratio.
 #[test]
 fn more_entries_than_any_sender_has_are_refused_before_they_are_decoded() {
     let empty = |count| vec![nested(4, &[]); count];
-    assert_eq!(missing(Kind::Message, &appending(&empty(ENTRIES_MAX))), "message.append.entries.term");
+    assert_eq!(
+        missing(Kind::Message, &appending(&empty(ENTRIES_MAX))),
+        "message.append.entries.term"
+    );
     let more = ENTRIES_MAX as u64 + 1;
-    assert_eq!(invalid(Kind::Message, &appending(&empty(ENTRIES_MAX + 1))), ("message.append.entries", more));
+    assert_eq!(
+        invalid(Kind::Message, &appending(&empty(ENTRIES_MAX + 1))),
+        ("message.append.entries", more)
+    );
     let in_two = [nested(10, &empty(ENTRIES_MAX).concat()), appending(&empty(1))].concat();
-    assert_eq!(invalid(Kind::Message, &in_two), ("message.append.entries", more), "parts of a body merge");
+    assert_eq!(
+        invalid(Kind::Message, &in_two),
+        ("message.append.entries", more),
+        "parts of a body merge"
+    );
 }
 
 #[test]

@@ -12,8 +12,8 @@ use crate::wire::fed;
 use crate::wire::hostile::{TIGHT, check, check_stream, encode, encoded};
 use crate::wire::samples::{anything, message_of_members};
 
-/// A step that delivers a message. If the number belongs to another kind of step, or the message is too long, a step without a
-/// message.
+/// A step that delivers a message. If the number belongs to another kind of step, or the message is
+/// too long, a step without a message.
 fn said_in(step: u8, message: Message) -> Vec<u8> {
     let frame = encoded(&Incoming::Message(message), &Limits::default());
     let payload = &frame[HEADER_LEN..];
@@ -23,10 +23,16 @@ fn said_in(step: u8, message: Message) -> Vec<u8> {
     }
 }
 
-/// Bytes alone can elect a leader and commit an entry. Otherwise the random tests would prove little.
+/// Bytes alone can elect a leader and commit an entry. Otherwise the random tests would prove
+/// little.
 #[test]
 fn a_core_is_led_by_bytes_alone() {
-    let say = |body| said_in(fed::OWN_TERM, Message { envelope: Envelope { term: Term(1), ..Envelope::default() }, body });
+    let say = |body| {
+        said_in(
+            fed::OWN_TERM,
+            Message { envelope: Envelope { term: Term(1), ..Envelope::default() }, body },
+        )
+    };
     let steps = [
         vec![fed::TIMER],
         say(Body::PreVote { proposed: Term(1), granted: true }),
@@ -53,7 +59,9 @@ proptest! {
     }
 
     #[test]
-    fn encoded_messages_do_no_harm_to_a_core(steps in vec((any::<u8>(), message_of_members()), 0..40)) {
+    fn encoded_messages_do_no_harm_to_a_core(
+        steps in vec((any::<u8>(), message_of_members()), 0..40)
+    ) {
         let steps = steps.into_iter().flat_map(|(step, message)| said_in(step, message));
         fed::check(&steps.collect::<Vec<u8>>());
     }
@@ -69,7 +77,8 @@ proptest! {
         said in vec(anything(), 1..4),
         changes in vec((any::<prop::sample::Index>(), any::<u8>()), 0..3),
     ) {
-        let mut stream: Vec<u8> = said.iter().flat_map(|said| encoded(said, &TIGHT_BUT_LONG)).collect();
+        let mut stream: Vec<u8> =
+            said.iter().flat_map(|said| encoded(said, &TIGHT_BUT_LONG)).collect();
         for (at, byte) in changes {
             let at = at.index(stream.len());
             stream[at] = byte;
@@ -88,8 +97,14 @@ fn the_longest_that_is_said_is_the_longest_that_is_heard() {
     use bytes::Bytes;
     use squall_raft::node::request::Request;
 
-    let query = |len| Incoming::Request { id: 1, request: Request::Query { query: Bytes::from(vec![1; len]) } };
-    let longest = (1_900..2_048).filter(|len| encode(&query(*len), &TIGHT, &mut BytesMut::new()).is_ok()).max().unwrap();
+    let query = |len| Incoming::Request {
+        id: 1,
+        request: Request::Query { query: Bytes::from(vec![1; len]) },
+    };
+    let longest = (1_900..2_048)
+        .filter(|len| encode(&query(*len), &TIGHT, &mut BytesMut::new()).is_ok())
+        .max()
+        .unwrap();
     let heard = Heard::from_pieces(TIGHT, [&encoded(&query(longest), &TIGHT)[..]]);
     assert_eq!(heard, Heard { incoming: vec![query(longest)], end: Ok(()) });
     let mut untouched = BytesMut::new();

@@ -11,7 +11,9 @@ use crate::wire::protobuf::number;
 use crate::wire::samples::samples;
 
 fn messages() -> impl Iterator<Item = Message> {
-    samples().into_iter().filter_map(|sample| if let Incoming::Message(message) = sample.said { Some(message) } else { None })
+    samples().into_iter().filter_map(|sample| {
+        if let Incoming::Message(message) = sample.said { Some(message) } else { None }
+    })
 }
 
 /// The golden files pin the bytes of the wire.
@@ -21,7 +23,10 @@ fn each_message_comes_back_from_the_bytes_that_members_send() {
         assert_eq!(Message::from_bytes(&message.to_bytes()).as_ref(), Ok(&message));
         assert_eq!(message.to_bytes(), encoded(&Incoming::Message(message), &Limits::default()));
     }
-    let long = Message { body: Body::Forward { command: vec![7; 200_000].into() }, ..messages().next().unwrap() };
+    let long = Message {
+        body: Body::Forward { command: vec![7; 200_000].into() },
+        ..messages().next().unwrap()
+    };
     assert!(Message::from_bytes(&long.to_bytes()) == Ok(long), "a stream would carry it in parts");
 }
 
@@ -46,7 +51,9 @@ fn a_later_release_is_told_from_nonsense() {
         Message::from_bytes(&bytes)
     };
     let valid = messages().next().unwrap().to_bytes().slice(frame::HEADER_LEN..);
-    for (kind, payload) in [(Kind::Message, &b""[..]), (Kind::Message, b"\xff"), (Kind::Request, &valid)] {
+    for (kind, payload) in
+        [(Kind::Message, &b""[..]), (Kind::Message, b"\xff"), (Kind::Request, &valid)]
+    {
         assert!(matches!(framed(kind, payload), Err(DecodeError::Invalid(_))), "{payload:?}");
     }
     assert_eq!(framed(Kind::Message, &number(KINDS + 1, 0)), Err(DecodeError::Newer));

@@ -33,7 +33,8 @@ impl Disk for Faulty {
     fn execute(&mut self, op: &DiskOp) -> Result<DiskReply, DiskError> {
         match op {
             DiskOp::WriteSync { file, offset, bytes } if self.fails.get() => {
-                let write = DiskOp::Write { file: file.clone(), offset: *offset, bytes: bytes.clone() };
+                let write =
+                    DiskOp::Write { file: file.clone(), offset: *offset, bytes: bytes.clone() };
                 self.files.execute(&write).and(Err(DiskError::Io))
             }
             DiskOp::Sync { .. } | DiskOp::SyncDir if self.fails.get() => Err(DiskError::Io),
@@ -84,18 +85,26 @@ impl Lying {
 
 impl Disk for Lying {
     fn execute(&mut self, op: &DiskOp) -> Result<DiskReply, DiskError> {
-        let skips_sync = self.lie == Lie::Sync || self.lie == Lie::SyncAtBoot && self.is_booting && self.is_later_boot;
-        let skips_sync_dir = self.lie == Lie::SyncDir || self.lie == Lie::SyncDirLater && !self.is_booting;
+        let skips_sync = self.lie == Lie::Sync
+            || self.lie == Lie::SyncAtBoot && self.is_booting && self.is_later_boot;
+        let skips_sync_dir =
+            self.lie == Lie::SyncDir || self.lie == Lie::SyncDirLater && !self.is_booting;
         let keeps_failed = matches!(self.lie, Lie::NothingTakenBack | Lie::NothingWrittenAgain);
         match op {
             DiskOp::Sync { .. } if skips_sync => Ok(DiskReply::Done),
             DiskOp::SyncDir if skips_sync_dir => Ok(DiskReply::Done),
             DiskOp::Write { .. } if keeps_failed && self.fails.get() => Ok(DiskReply::Done),
-            DiskOp::Write { file, offset, bytes } if self.lie == Lie::NothingWrittenAgain && self.shows(file, *offset, bytes) => {
+            DiskOp::Write { file, offset, bytes }
+                if self.lie == Lie::NothingWrittenAgain && self.shows(file, *offset, bytes) =>
+            {
                 Ok(DiskReply::Done)
             }
             DiskOp::WriteSync { file, offset, bytes } if skips_sync => {
-                self.disk.execute(&DiskOp::Write { file: file.clone(), offset: *offset, bytes: bytes.clone() })
+                self.disk.execute(&DiskOp::Write {
+                    file: file.clone(),
+                    offset: *offset,
+                    bytes: bytes.clone(),
+                })
             }
             _ => self.disk.execute(op),
         }

@@ -1,13 +1,16 @@
-//! The states in which a power loss can leave a folder: a pure function from the recorded operations to folders as values.
+//! The states in which a power loss can leave a folder: a pure function from the recorded
+//! operations to folders as values.
 //!
 //! The fault model is that of `squall_raft::store::recovery`, and as hostile as POSIX permits:
 //!
-//! - A sync of a file makes its writes and its length durable. Before that, each change is kept or lost independently.
-//! - A sync of the folder makes created, removed and renamed names durable. Before that, each change is kept or lost
-//!   independently.
-//! - Data whose sync failed is kept or lost too, and no later sync makes it durable, because the kernel marks it as clean.
-//! - An unsynced write may survive in any of its sectors. One of them may be new only up to some byte, or hold garbage
-//!   (`tear`).
+//! - A sync of a file makes its writes and its length durable. Before that, each change is kept or
+//!   lost independently.
+//! - A sync of the folder makes created, removed and renamed names durable. Before that, each
+//!   change is kept or lost independently.
+//! - Data whose sync failed is kept or lost too, and no later sync makes it durable, because the
+//!   kernel marks it as clean.
+//! - An unsynced write may survive in any of its sectors. One of them may be new only up to some
+//!   byte, or hold garbage (`tear`).
 //!
 //! Not here: images of faults without a power loss (rot), and the recovery of images (`life`).
 
@@ -41,18 +44,28 @@ pub struct Images {
     pub exhaustive: bool,
 }
 
-/// The moments of a record that differ in the possible images: before and during each operation that changes something.
+/// The moments of a record that differ in the possible images: before and during each operation
+/// that changes something.
 pub fn points(record: &[Executed]) -> Vec<Point> {
     let changes = |ended: &usize| !matches!(record[*ended].op, DiskOp::Read { .. } | DiskOp::List);
-    let amid = (0..record.len()).filter(changes).flat_map(|ended| [false, true].map(|begun| Point { ended, begun }));
+    let amid = (0..record.len())
+        .filter(changes)
+        .flat_map(|ended| [false, true].map(|begun| Point { ended, begun }));
     amid.chain([Point { ended: record.len(), begun: false }]).collect()
 }
 
-/// The possible images after a power loss at `point`. Before the record, the folder held `start`, and all of it was durable.
+/// The possible images after a power loss at `point`. Before the record, the folder held `start`,
+/// and all of it was durable.
 ///
-/// If there are more than `max` combinations, `max` are drawn. The loss and the survival of all unsynced changes are always
-/// among them.
-pub fn images(start: &Image, record: &[Executed], point: Point, draws: &mut Draws, max: usize) -> Images {
+/// If there are more than `max` combinations, `max` are drawn. The loss and the survival of all
+/// unsynced changes are always among them.
+pub fn images(
+    start: &Image,
+    record: &[Executed],
+    point: Point,
+    draws: &mut Draws,
+    max: usize,
+) -> Images {
     let mut folder = Folder::holding(start);
     record[..point.ended].iter().for_each(|executed| folder.end(executed));
     if point.begun {
@@ -139,7 +152,8 @@ impl Folder {
         }
     }
 
-    /// The effect of an operation without its sync. If a name is missing or taken, the operation fails and changes nothing.
+    /// The effect of an operation without its sync. If a name is missing or taken, the operation
+    /// fails and changes nothing.
     fn begin(&mut self, op: &DiskOp) {
         match op {
             DiskOp::Create { file } if !self.names.contains_key(file) => {
@@ -153,7 +167,9 @@ impl Folder {
                 }
             }
             DiskOp::Remove { file } => self.rename([(file, None)]),
-            DiskOp::Write { file, offset, bytes } | DiskOp::WriteSync { file, offset, bytes } if !bytes.is_empty() => {
+            DiskOp::Write { file, offset, bytes } | DiskOp::WriteSync { file, offset, bytes }
+                if !bytes.is_empty() =>
+            {
                 let Some(inode) = self.names.get(file).copied() else { return };
                 let offset = small(*offset);
                 self.lens[inode] = self.lens[inode].max(offset + bytes.len());
@@ -198,15 +214,21 @@ impl Folder {
     }
 
     fn forget(&mut self, inode: usize) {
-        let unsynced =
-            self.pending.iter_mut().filter(|pending| pending.change.inode() == Some(inode) && pending.owed == Owed::Sync);
+        let unsynced = self
+            .pending
+            .iter_mut()
+            .filter(|pending| pending.change.inode() == Some(inode) && pending.owed == Owed::Sync);
         unsynced.for_each(|pending| pending.owed = Owed::Forgotten);
     }
 
     fn images(&self, draws: &mut Draws, max: usize) -> Images {
         let mut exhaustive = true;
-        let fates: Vec<Vec<Fate>> = self.pending.iter().map(|pending| pending.fates(draws, &mut exhaustive)).collect();
-        let count = fates.iter().try_fold(1_usize, |count, fates| count.checked_mul(fates.len())).filter(|count| *count <= max);
+        let fates: Vec<Vec<Fate>> =
+            self.pending.iter().map(|pending| pending.fates(draws, &mut exhaustive)).collect();
+        let count = fates
+            .iter()
+            .try_fold(1_usize, |count, fates| count.checked_mul(fates.len()))
+            .filter(|count| *count <= max);
         let list: BTreeSet<Image> = match count {
             Some(count) => (0..count).map(|number| self.image(&nth(&fates, number))).collect(),
             None => (0..max).map(|number| self.image(&some(&fates, number, draws))).collect(),
@@ -223,7 +245,11 @@ impl Folder {
 
 impl Pending {
     fn fates(&self, draws: &mut Draws, exhaustive: &mut bool) -> Vec<Fate> {
-        if self.owed == Owed::Nothing { vec![self.change.kept()] } else { self.change.fates(draws, exhaustive) }
+        if self.owed == Owed::Nothing {
+            vec![self.change.kept()]
+        } else {
+            self.change.fates(draws, exhaustive)
+        }
     }
 }
 
@@ -238,7 +264,9 @@ impl Change {
 
     fn kept(&self) -> Fate {
         match self.clone() {
-            Self::Write { inode, offset, bytes } => Fate::Pieces { inode, pieces: vec![(offset, bytes)] },
+            Self::Write { inode, offset, bytes } => {
+                Fate::Pieces { inode, pieces: vec![(offset, bytes)] }
+            }
             Self::SetLen { inode, len } => Fate::SetLen { inode, len },
             Self::Names(names) => Fate::Names(names),
         }
@@ -246,7 +274,9 @@ impl Change {
 
     /// The possible outcomes. The first one is a total loss, the last one the whole change.
     fn fates(&self, draws: &mut Draws, exhaustive: &mut bool) -> Vec<Fate> {
-        let Self::Write { inode, offset, bytes } = self else { return vec![Fate::Lost, self.kept()] };
+        let Self::Write { inode, offset, bytes } = self else {
+            return vec![Fate::Lost, self.kept()];
+        };
         let tears = tears(*offset, bytes, draws);
         *exhaustive &= tears.exhaustive;
         tears.fates.into_iter().map(|pieces| Fate::Pieces { inode: *inode, pieces }).collect()
@@ -257,7 +287,9 @@ impl Fate {
     fn apply(&self, contents: &mut [Vec<u8>], names: &mut BTreeMap<FileName, usize>) {
         match self {
             Self::Lost => {}
-            Self::Pieces { inode, pieces } => pieces.iter().for_each(|(at, bytes)| put(&mut contents[*inode], *at, bytes)),
+            Self::Pieces { inode, pieces } => {
+                pieces.iter().for_each(|(at, bytes)| put(&mut contents[*inode], *at, bytes))
+            }
             Self::SetLen { inode, len } => contents[*inode].resize(*len, 0),
             Self::Names(changed) => give(names, changed),
         }
@@ -284,8 +316,8 @@ fn nth(fates: &[Vec<Fate>], mut number: usize) -> Vec<&Fate> {
     fates.iter().zip(digits).map(|(fates, digit)| &fates[digit]).collect()
 }
 
-/// Everything lost, everything kept, then random combinations. In a third of these, only one change may survive. In another
-/// third, only one may be lost.
+/// Everything lost, everything kept, then random combinations. In a third of these, only one change
+/// may survive. In another third, only one may be lost.
 fn some<'a>(fates: &'a [Vec<Fate>], number: usize, draws: &mut Draws) -> Vec<&'a Fate> {
     let one = draws.below(fates.len());
     let pick = |(at, fates): (usize, &'a Vec<Fate>)| match number {

@@ -35,7 +35,10 @@ fn done(ops: &[DiskOp]) -> Vec<Executed> {
 }
 
 fn image(files: &[(&str, &str)]) -> Image {
-    files.iter().map(|(name, content)| (FileName::from(*name), content.as_bytes().to_vec())).collect()
+    files
+        .iter()
+        .map(|(name, content)| (FileName::from(*name), content.as_bytes().to_vec()))
+        .collect()
 }
 
 /// Every image that is possible after these operations on an empty folder.
@@ -62,9 +65,18 @@ fn what_is_synced_is_all_that_there_is() {
 fn a_name_is_durable_by_the_sync_of_the_folder_only() {
     assert_eq!(left(&[create("a"), write_sync("a", "one")]), [image(&[]), image(&[("a", "one")])]);
     let start = image(&[("a", "one"), ("b", "two")]);
-    assert_eq!(left_of(&start, &done(&[remove("a")])), [image(&[("a", "one"), ("b", "two")]), image(&[("b", "two")])]);
-    assert_eq!(left_of(&start, &done(&[rename("a", "b")])), [start.clone(), image(&[("b", "one")])]);
-    assert_eq!(left_of(&start, &done(&[rename("a", "b"), DiskOp::SyncDir])), [image(&[("b", "one")])]);
+    assert_eq!(
+        left_of(&start, &done(&[remove("a")])),
+        [image(&[("a", "one"), ("b", "two")]), image(&[("b", "two")])]
+    );
+    assert_eq!(
+        left_of(&start, &done(&[rename("a", "b")])),
+        [start.clone(), image(&[("b", "one")])]
+    );
+    assert_eq!(
+        left_of(&start, &done(&[rename("a", "b"), DiskOp::SyncDir])),
+        [image(&[("b", "one")])]
+    );
 }
 
 #[test]
@@ -83,7 +95,15 @@ fn changes_of_the_folder_are_lost_one_by_one() {
 
 #[test]
 fn a_file_keeps_what_was_synced_under_another_name() {
-    let ops = [create("new"), write("new", "one"), rename("new", "a"), sync("a"), DiskOp::SyncDir, remove("a"), create("a")];
+    let ops = [
+        create("new"),
+        write("new", "one"),
+        rename("new", "a"),
+        sync("a"),
+        DiskOp::SyncDir,
+        remove("a"),
+        create("a"),
+    ];
     let expected = [image(&[]), image(&[("a", "")]), image(&[("a", "one")])];
     assert_eq!(left(&ops), expected);
 }
@@ -93,10 +113,17 @@ fn writes_and_lengths_are_lost_one_by_one() {
     let start = image(&[("a", "....")]);
     let cut = DiskOp::Truncate { file: "a".into(), len: 2 };
     let longer = DiskOp::Allocate { file: "a".into(), len: 3 };
-    assert_eq!(left_of(&start, &done(std::slice::from_ref(&cut))), [image(&[("a", "..")]), start.clone()]);
+    assert_eq!(
+        left_of(&start, &done(std::slice::from_ref(&cut))),
+        [image(&[("a", "..")]), start.clone()]
+    );
     let contents = left_of(&start, &done(&[cut, longer.clone()]));
     assert_eq!(contents, ["..", "..\0", "...", "...."].map(|content| image(&[("a", content)])));
-    assert_eq!(left_of(&start, &done(&[longer])), std::slice::from_ref(&start), "it is longer already");
+    assert_eq!(
+        left_of(&start, &done(&[longer])),
+        std::slice::from_ref(&start),
+        "it is longer already"
+    );
     let written = left_of(&start, &done(&[write("a", "ab")]));
     for content in ["....", "ab.."] {
         assert!(written.contains(&image(&[("a", content)])), "{written:?}");
@@ -129,8 +156,14 @@ fn what_a_failed_sync_has_forgotten_no_later_one_makes_durable() {
     // A later write that is synced survives, whatever happened to the bytes below it.
     record.extend(done(&[write_sync("a", "XY")]));
     let found = left_of(&start, &record);
-    assert!(found.contains(&image(&[("a", "XY..")])) && found.contains(&image(&[("a", "XYcd")])), "{found:?}");
-    assert!(found.iter().all(|image| image.values().all(|content| content.starts_with(b"XY"))), "{found:?}");
+    assert!(
+        found.contains(&image(&[("a", "XY..")])) && found.contains(&image(&[("a", "XYcd")])),
+        "{found:?}"
+    );
+    assert!(
+        found.iter().all(|image| image.values().all(|content| content.starts_with(b"XY"))),
+        "{found:?}"
+    );
 }
 
 #[test]

@@ -1,5 +1,5 @@
-//! Recovers every image of every moment of a record, continues the log, and recovers it again. The real code runs on real
-//! files.
+//! Recovers every image of every moment of a record, continues the log, and recovers it again. The
+//! real code runs on real files.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -29,13 +29,17 @@ pub struct Count {
     pub nested: usize,
 }
 
-/// The test's own folder. It is in memory if possible, because thousands of images are synced several times each.
+/// The test's own folder. It is in memory if possible, because thousands of images are synced
+/// several times each.
 pub struct Arena {
     path: PathBuf,
 }
 
 impl Arena {
-    #[expect(clippy::disallowed_methods, reason = "other runs of the same test have folders of their own")]
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "other runs of the same test have folders of their own"
+    )]
     pub fn new(test: &str) -> Self {
         let memory = Path::new("/dev/shm");
         let above = if memory.is_dir() { memory } else { Path::new(env!("CARGO_TARGET_TMPDIR")) };
@@ -65,8 +69,8 @@ impl Drop for Arena {
     }
 }
 
-/// The images that were judged by the same expectation. An operation often ends without another change of the folder, and a
-/// second look would find the same.
+/// The images that were judged by the same expectation. An operation often ends without another
+/// change of the folder, and a second look would find the same.
 #[derive(Default)]
 struct Judged<'a> {
     images: BTreeSet<Image>,
@@ -101,7 +105,8 @@ impl Judge<'_> {
             self.count.points += 1;
             self.count.exhaustive_points += usize::from(images.exhaustive);
             for image in judged.without(images.list, allowed) {
-                let at = |error| format!("{point:?} of {} operations: {error}", record.executed.len());
+                let at =
+                    |error| format!("{point:?} of {} operations: {error}", record.executed.len());
                 let again = self.recover(&image, allowed).map_err(at)?;
                 if self.draws.below(NESTED_EVERY) == 0 {
                     self.judge_recovery(&again).map_err(at)?;
@@ -116,9 +121,15 @@ impl Judge<'_> {
         let mut judged = Judged::default();
         for point in points(&record.executed) {
             let allowed = record.allowed(point);
-            let images = images(&record.start, &record.executed, point, self.draws, NESTED_IMAGES_MAX);
+            let images =
+                images(&record.start, &record.executed, point, self.draws, NESTED_IMAGES_MAX);
             for image in judged.without(images.list, allowed) {
-                let at = |error| format!("{point:?} of the recovery's {} operations: {error}", record.executed.len());
+                let at = |error| {
+                    format!(
+                        "{point:?} of the recovery's {} operations: {error}",
+                        record.executed.len()
+                    )
+                };
                 self.count.nested += 1;
                 self.recover(&image, allowed).map_err(at)?;
             }
@@ -130,8 +141,11 @@ impl Judge<'_> {
     fn recover(&mut self, image: &Image, allowed: &[Mark]) -> Result<Record, String> {
         self.count.images += 1;
         self.arena.put(image).map_err(|error| error.to_string())?;
-        let mut life = Life::boot(self.arena.path(), self.options, Lie::None, image.clone(), allowed)?;
-        for act in [Act::Append(&[700]), Act::Vote, Act::Purge(2), Act::Settle, Act::Kill { ops: 0 }] {
+        let mut life =
+            Life::boot(self.arena.path(), self.options, Lie::None, image.clone(), allowed)?;
+        for act in
+            [Act::Append(&[700]), Act::Vote, Act::Purge(2), Act::Settle, Act::Kill { ops: 0 }]
+        {
             life.act(&act)?;
         }
         Ok(life.into_record())

@@ -49,12 +49,13 @@ pub enum Act {
     Settle,
     /// Completes one pending operation.
     Step,
-    /// Completes this many pending operations, then kills the process and boots again. Nothing written is lost.
+    /// Completes this many pending operations, then kills the process and boots again. Nothing
+    /// written is lost.
     Kill {
         ops: usize,
     },
-    /// Completes this many pending operations. From then on every sync fails, the store stops, and the process boots again. The
-    /// page cache keeps the written data, but marks it as clean.
+    /// Completes this many pending operations. From then on every sync fails, the store stops, and
+    /// the process boots again. The page cache keeps the written data, but marks it as clean.
     Fail {
         ops: usize,
     },
@@ -64,7 +65,8 @@ pub enum Act {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Mark {
     pub state: State,
-    /// The number of operations that had ended when the last value of the state was handed to the store.
+    /// The number of operations that had ended when the last value of the state was handed to the
+    /// store.
     from: usize,
     /// The number of operations that had ended when the state was acknowledged.
     acknowledged: Option<usize>,
@@ -81,11 +83,16 @@ pub struct Record {
 }
 
 impl Record {
-    /// The states that a recovery at this moment may find: whole batches only, and at least everything acknowledged.
+    /// The states that a recovery at this moment may find: whole batches only, and at least
+    /// everything acknowledged.
     pub fn allowed(&self, point: Point) -> &[Mark] {
         let is_acknowledged = |mark: &Mark| mark.acknowledged.is_some_and(|at| at <= point.ended);
         let first = self.marks.iter().rposition(is_acknowledged).expect("the first mark is");
-        let end = self.marks.iter().rposition(|mark| mark.from <= point.ended).expect("the first mark has begun");
+        let end = self
+            .marks
+            .iter()
+            .rposition(|mark| mark.from <= point.ended)
+            .expect("the first mark has begun");
         &self.marks[first..=end]
     }
 }
@@ -98,7 +105,8 @@ pub struct Life {
     record: Record,
     /// The state after everything that was persisted, whether it is durable or not.
     state: State,
-    /// The values after the last mark, each with the number of operations that had ended when it was queued.
+    /// The values after the last mark, each with the number of operations that had ended when it
+    /// was queued.
     stream: Vec<(IoId, Value, usize)>,
     running: Option<Running>,
 }
@@ -115,12 +123,30 @@ struct Running {
 
 impl Life {
     /// Boots in a folder whose log is `start`, which must be recovered to one of `allowed`.
-    pub fn boot(path: &Path, options: Options, lie: Lie, start: Image, allowed: &[Mark]) -> Result<Self, String> {
-        let mark = |(at, mark): (usize, &Mark)| Mark { state: mark.state.clone(), from: 0, acknowledged: (at == 0).then_some(0) };
+    pub fn boot(
+        path: &Path,
+        options: Options,
+        lie: Lie,
+        start: Image,
+        allowed: &[Mark],
+    ) -> Result<Self, String> {
+        let mark = |(at, mark): (usize, &Mark)| Mark {
+            state: mark.state.clone(),
+            from: 0,
+            acknowledged: (at == 0).then_some(0),
+        };
         let marks = allowed.iter().enumerate().map(mark).collect();
         let record = Record { start, executed: Vec::new(), marks };
         let state = State::default();
-        let mut life = Self { path: path.to_owned(), options, lie, record, state, stream: Vec::new(), running: None };
+        let mut life = Self {
+            path: path.to_owned(),
+            options,
+            lie,
+            record,
+            state,
+            stream: Vec::new(),
+            running: None,
+        };
         life.start()?;
         Ok(life)
     }
@@ -135,7 +161,10 @@ impl Life {
         match act {
             Act::Vote => {
                 let term = self.state.hard_state.term.next();
-                self.persist(Persist::HardState(HardState { term, vote: Some(NodeId(term.0 % 3 + 1)) }));
+                self.persist(Persist::HardState(HardState {
+                    term,
+                    vote: Some(NodeId(term.0 % 3 + 1)),
+                }));
             }
             Act::Append(sizes) => self.append(sizes),
             Act::Truncate(count) => {
@@ -190,7 +219,8 @@ impl Life {
         self.record.executed.extend(executed);
     }
 
-    /// Kills the process in the middle of a batch: a part of the batch is written, and its end is never reported.
+    /// Kills the process in the middle of a batch: a part of the batch is written, and its end is
+    /// never reported.
     fn kill(&mut self) -> Result<(), String> {
         self.flush();
         let running = self.running.as_mut().expect("running");
@@ -198,7 +228,8 @@ impl Life {
         if let Some((_, DiskOp::WriteSync { file, offset, bytes })) = in_flight {
             let part = DiskOp::Write { file, offset, bytes: bytes.slice(..bytes.len() * 2 / 3) };
             running.disk.execute(&part).map_err(|error| error.to_string())?;
-            // The batch may still be complete, because the missing bytes may be zeros, as in the file.
+            // The batch may still be complete, because the missing bytes may be zeros, as in the
+            // file.
             if let Some(id) = last_id(&bytes) {
                 self.mark_until(id, false);
             }
@@ -240,7 +271,11 @@ impl Life {
         if !allowed.iter().any(|mark| mark.state == state) {
             return Err(objection(&state, allowed));
         }
-        self.record.marks.push(Mark { state: state.clone(), from: ended, acknowledged: Some(ended) });
+        self.record.marks.push(Mark {
+            state: state.clone(),
+            from: ended,
+            acknowledged: Some(ended),
+        });
         self.state = state;
         self.running_mut().disk.recovered();
         Ok(())
@@ -276,7 +311,11 @@ impl Life {
         if running.in_flight.is_empty() {
             running.wal.flush(&mut running.in_flight);
         }
-        let changes = running.in_flight.iter().filter(|(_, what)| !matches!(what, DiskOp::Read { .. })).count();
+        let changes = running
+            .in_flight
+            .iter()
+            .filter(|(_, what)| !matches!(what, DiskOp::Read { .. }))
+            .count();
         assert!(changes <= 1, "one operation at a time, beside what is read");
     }
 
@@ -340,10 +379,13 @@ impl Running {
 
 impl State {
     fn apply(&mut self, value: &Value) {
-        let count = |index: LogIndex| usize::try_from(index.0 - self.purged.index.0).expect("a short log");
+        let count =
+            |index: LogIndex| usize::try_from(index.0 - self.purged.index.0).expect("a short log");
         match value {
             Value::Persist(Persist::HardState(hard_state)) => self.hard_state = *hard_state,
-            Value::Persist(Persist::Append(entries)) => self.entries.extend(entries.iter().cloned()),
+            Value::Persist(Persist::Append(entries)) => {
+                self.entries.extend(entries.iter().cloned())
+            }
             Value::Persist(Persist::Truncate { last }) => self.entries.truncate(count(*last)),
             Value::Purge(through) => {
                 self.entries.drain(..count(through.index));

@@ -1,12 +1,14 @@
 //! The store on real files, and every state in which a power loss can leave them.
 //!
-//! A store runs in a folder over several boots, and every operation on its files is recorded. From the record, `image` builds
-//! the folders that a power loss at any moment can leave. The real code then recovers each of them from real files.
+//! A store runs in a folder over several boots, and every operation on its files is recorded. From
+//! the record, `image` builds the folders that a power loss at any moment can leave. The real code
+//! then recovers each of them from real files.
 //!
-//! Everything acknowledged must be there. Unacknowledged batches must be there as a whole or not at all. The log must accept
-//! new entries.
+//! Everything acknowledged must be there. Unacknowledged batches must be there as a whole or not at
+//! all. The log must accept new entries.
 //!
-//! Not here: a simulated disk that loses power (`store/crash.rs`), processes that are killed (`kill.rs`).
+//! Not here: a simulated disk that loses power (`store/crash.rs`), processes that are killed
+//! (`kill.rs`).
 //! Read next: the modules in the order of their declaration.
 
 mod tear;
@@ -92,7 +94,13 @@ fn drawn(draws: &mut Draws) -> Vec<Act> {
 }
 
 /// Runs a program and checks its record.
-fn judge(test: &str, program: &[Act], options: Options, lie: Lie, draws: &mut Draws) -> Result<Count, String> {
+fn judge(
+    test: &str,
+    program: &[Act],
+    options: Options,
+    lie: Lie,
+    draws: &mut Draws,
+) -> Result<Count, String> {
     let arena = Arena::new(test);
     let mut life = Life::first_boot(arena.path(), options, lie)?;
     program.iter().try_for_each(|act| life.act(act))?;
@@ -101,9 +109,13 @@ fn judge(test: &str, program: &[Act], options: Options, lie: Lie, draws: &mut Dr
     Ok(judge.count)
 }
 
-/// Segments of one batch, of a few batches, and one for all. The space is reserved or not, and may be zeroed ahead.
+/// Segments of one batch, of a few batches, and one for all. The space is reserved or not, and may
+/// be zeroed ahead.
 fn layouts() -> impl Iterator<Item = Options> {
-    let zeroed = |zero_ahead_bytes, segment_bytes| Options { zero_ahead_bytes, ..options(segment_bytes, true) };
+    let zeroed = |zero_ahead_bytes, segment_bytes| Options {
+        zero_ahead_bytes,
+        ..options(segment_bytes, true)
+    };
     let all = [
         options(2_048, true),
         options(2_048, false),
@@ -126,7 +138,12 @@ fn what_was_acknowledged_survives_every_power_loss() {
     for options in layouts() {
         let count = judge("survives", &PROGRAM, options, Lie::None, &mut draws).unwrap();
         println!("segments of {} bytes: {count:?}", options.segment_bytes);
-        assert!(count.images > 1_000 && count.nested > 100 && count.exhaustive_points > count.points / 2, "{count:?}");
+        assert!(
+            count.images > 1_000
+                && count.nested > 100
+                && count.exhaustive_points > count.points / 2,
+            "{count:?}"
+        );
         images += count.images;
     }
     println!("{images} images");
@@ -140,19 +157,24 @@ fn what_a_random_program_was_told_survives_every_power_loss() {
         let program = drawn(&mut draws);
         match judge("random", &program, options, Lie::None, &mut draws) {
             Ok(count) => images += count.images,
-            Err(error) => panic!("segments of {} bytes, {program:?}: {error}", options.segment_bytes),
+            Err(error) => {
+                panic!("segments of {} bytes, {program:?}: {error}", options.segment_bytes)
+            }
         }
     }
     println!("{images} images");
 }
 
 fn objection(test: &str, lie: Lie) -> String {
-    judge(test, &PROGRAM, options(8_192, true), lie, &mut Draws(squall_effort::seed())).expect_err("the disk lies")
+    judge(test, &PROGRAM, options(8_192, true), lie, &mut Draws(squall_effort::seed()))
+        .expect_err("the disk lies")
 }
 
 /// True if acknowledged data is lost, or the log holds remains that one torn write cannot leave.
 fn is_of_the_disk(objection: &str) -> bool {
-    ["recovered term", "the store failed: wal-", "is damaged"].iter().any(|mess| objection.contains(mess))
+    ["recovered term", "the store failed: wal-", "is damaged"]
+        .iter()
+        .any(|mess| objection.contains(mess))
 }
 
 #[test]
@@ -164,13 +186,23 @@ fn a_sync_that_is_skipped_is_noticed() {
 #[test]
 fn a_folder_that_is_not_synced_is_noticed() {
     let objection = objection("no-sync-dir", Lie::SyncDir);
-    assert!(objection.contains("recovered term 0 vote None, 0 entries"), "the whole log is gone: {objection}");
+    assert!(
+        objection.contains("recovered term 0 vote None, 0 entries"),
+        "the whole log is gone: {objection}"
+    );
 }
 
 /// The next boot sees the batch in the page cache, and writes it again before it relies on it.
 #[test]
 fn a_batch_whose_sync_failed_may_stay() {
-    judge("not-taken-back", &PROGRAM, options(8_192, true), Lie::NothingTakenBack, &mut Draws(squall_effort::seed())).unwrap();
+    judge(
+        "not-taken-back",
+        &PROGRAM,
+        options(8_192, true),
+        Lie::NothingTakenBack,
+        &mut Draws(squall_effort::seed()),
+    )
+    .unwrap();
 }
 
 /// The syncs of the next boot succeed, but do not make the batch durable.

@@ -1,7 +1,8 @@
 //! The possible remains of one write that was never synced.
 //!
-//! Each sector of the write is old, new, new up to some byte, or garbage. The file has the length of the whole write, or only
-//! that of the remains. Small writes are enumerated, larger ones are drawn.
+//! Each sector of the write is old, new, new up to some byte, or garbage. The file has the length
+//! of the whole write, or only that of the remains. Small writes are enumerated, larger ones are
+//! drawn.
 
 use bytes::Bytes;
 
@@ -9,7 +10,8 @@ use crate::draws::Draws;
 
 pub const SECTOR: usize = 512;
 
-/// Up to this many sectors, all outcomes of a write are enumerated: four per sector, each with two file lengths.
+/// Up to this many sectors, all outcomes of a write are enumerated: four per sector, each with two
+/// file lengths.
 const ENUMERATED_SECTORS_MAX: usize = 3;
 
 /// The number of random outcomes for a large write, besides those that cut it in two.
@@ -61,7 +63,9 @@ pub fn put(content: &mut Vec<u8>, offset: usize, bytes: &[u8]) {
 
 fn all(count: usize) -> Vec<Vec<Sector>> {
     (0..count).fold(vec![Vec::new()], |lists, _| {
-        let longer = |list: Vec<Sector>| [Old, New, Cut, Garbage].map(|sector| [&list[..], &[sector]].concat());
+        let longer = |list: Vec<Sector>| {
+            [Old, New, Cut, Garbage].map(|sector| [&list[..], &[sector]].concat())
+        };
         lists.into_iter().flat_map(longer).collect()
     })
 }
@@ -70,7 +74,13 @@ fn all(count: usize) -> Vec<Vec<Sector>> {
 fn some(count: usize, draws: &mut Draws) -> Vec<Vec<Sector>> {
     let mut lists = vec![vec![Old; count]];
     for at in 0..count {
-        for (before, here, behind) in [(New, Old, Old), (New, Cut, Old), (New, Garbage, New), (New, Old, New), (Old, Old, New)] {
+        for (before, here, behind) in [
+            (New, Old, Old),
+            (New, Cut, Old),
+            (New, Garbage, New),
+            (New, Old, New),
+            (Old, Old, New),
+        ] {
             let fate = |sector: usize| match sector.cmp(&at) {
                 std::cmp::Ordering::Less => before,
                 std::cmp::Ordering::Equal => here,
@@ -79,7 +89,9 @@ fn some(count: usize, draws: &mut Draws) -> Vec<Vec<Sector>> {
             lists.push((0..count).map(fate).collect());
         }
     }
-    lists.extend((0..DRAWN).map(|_| (0..count).map(|_| [Old, New, Cut, Garbage][draws.below(4)]).collect()));
+    lists.extend(
+        (0..DRAWN).map(|_| (0..count).map(|_| [Old, New, Cut, Garbage][draws.below(4)]).collect()),
+    );
     lists
 }
 
@@ -94,7 +106,9 @@ fn pieces(offset: usize, bytes: &Bytes, sectors: &[Sector], draws: &mut Draws) -
             Old => {}
             New => pieces.push((from, new)),
             Cut => pieces.push((from, new.slice(..draws.below(new.len())))),
-            Garbage => pieces.push((from, new.iter().map(|_| draws.byte()).collect::<Vec<u8>>().into())),
+            Garbage => {
+                pieces.push((from, new.iter().map(|_| draws.byte()).collect::<Vec<u8>>().into()))
+            }
         }
     }
     pieces
@@ -106,7 +120,8 @@ fn small_writes_have_every_fate() {
     let Tears { fates, exhaustive } = tears(SECTOR, &bytes, &mut Draws(1));
     assert!(exhaustive);
     assert_eq!(fates.len(), 2 + 2 * 16);
-    let mut contents: Vec<Vec<u8>> = fates.iter().map(|pieces| applied(vec![1; 600], pieces)).collect();
+    let mut contents: Vec<Vec<u8>> =
+        fates.iter().map(|pieces| applied(vec![1; 600], pieces)).collect();
     assert_eq!(contents[0], vec![1; 600]);
     assert_eq!(*contents.last().unwrap(), [vec![1; SECTOR], vec![7; 2 * SECTOR]].concat());
     contents.sort();
@@ -114,9 +129,17 @@ fn small_writes_have_every_fate() {
     assert!(contents.len() > 20, "{}", contents.len());
     let has = |content: Vec<u8>| contents.contains(&content);
     assert!(has([vec![1; SECTOR], vec![7; SECTOR]].concat()), "the first sector only");
-    assert!(has([vec![1; 600], vec![0; SECTOR - (600 - SECTOR)], vec![7; SECTOR]].concat()), "the second only");
+    assert!(
+        has([vec![1; 600], vec![0; SECTOR - (600 - SECTOR)], vec![7; SECTOR]].concat()),
+        "the second only"
+    );
     assert!(has([vec![1; 600], vec![0; 3 * SECTOR - 600]].concat()), "the length only");
-    assert!(contents.iter().any(|content| content[SECTOR..].iter().any(|byte| ![0, 1, 7].contains(byte))), "garbage");
+    assert!(
+        contents
+            .iter()
+            .any(|content| content[SECTOR..].iter().any(|byte| ![0, 1, 7].contains(byte))),
+        "garbage"
+    );
 }
 
 #[test]
@@ -128,7 +151,10 @@ fn no_fate_changes_what_is_beside_the_write() {
         for pieces in fates {
             let content = applied(vec![1; 6_000], &pieces);
             assert_eq!(content.len(), 6_000);
-            assert!(content[..offset].iter().chain(&content[offset + len..]).all(|byte| *byte == 1), "{offset} {len} {pieces:?}");
+            assert!(
+                content[..offset].iter().chain(&content[offset + len..]).all(|byte| *byte == 1),
+                "{offset} {len} {pieces:?}"
+            );
         }
     }
 }

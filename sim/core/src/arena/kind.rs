@@ -1,7 +1,7 @@
 //! The arenas by name, and their capabilities.
 //!
-//! The command line, records and campaigns use only these names. [`crate::runner::single`] turns a kind into a type
-//! when it starts a run.
+//! The command line, records and campaigns use only these names. [`crate::runner::single`] turns a
+//! kind into a type when it starts a run.
 
 use std::fmt;
 
@@ -82,7 +82,8 @@ impl ArenaKind {
 pub enum Arenas {
     /// All runs are in one arena.
     One(ArenaKind),
-    /// One of [`MADSIM_ONE_IN`] runs is in the arena `madsim`, whose runs take several times as long. The others are in `world`.
+    /// One of [`MADSIM_ONE_IN`] runs is in the arena `madsim`, whose runs take several times as
+    /// long. The others are in `world`.
     Both,
 }
 
@@ -108,14 +109,19 @@ impl Arenas {
     /// The arenas of that name.
     #[must_use]
     pub fn from_name(name: &str) -> Option<Self> {
-        if name == Self::Both.name() { Some(Self::Both) } else { ArenaKind::from_name(name).map(Self::One) }
+        if name == Self::Both.name() {
+            Some(Self::Both)
+        } else {
+            ArenaKind::from_name(name).map(Self::One)
+        }
     }
 
-    /// The arena of a scenario's run. If every run of it has older members or a tight driver, most have the driver. Handles run
-    /// only in the world.
+    /// The arena of a scenario's run. If every run of it has older members or a tight driver, most
+    /// have the driver. Handles run only in the world.
     #[must_use]
     pub fn of_run(self, scenario: &Scenario, seed: u64) -> ArenaKind {
-        let needs_driver = self == Self::Both && (scenario.engine.older_nodes.low > 0 || scenario.engine.tight_driver.low);
+        let needs_driver = self == Self::Both
+            && (scenario.engine.older_nodes.low > 0 || scenario.engine.tight_driver.low);
         match self.of_seed(seed) {
             _ if scenario.has_handles() => ArenaKind::World,
             ArenaKind::World if needs_driver => ArenaKind::Madsim,
@@ -164,12 +170,15 @@ mod tests {
     fn a_few_of_many_runs_are_in_the_slower_arena_whatever_their_steps() {
         assert_eq!(Arenas::from_name(Arenas::all_built().name()), Some(Arenas::Both));
         for step in [1, 2, 8, 64] {
-            let slow = (0..8_000).filter(|run| Arenas::Both.of_seed(run * step) == ArenaKind::Madsim).count();
+            let slow = (0..8_000)
+                .filter(|run| Arenas::Both.of_seed(run * step) == ArenaKind::Madsim)
+                .count();
             assert!((900..1_100).contains(&slow), "{slow} of 8,000 in steps of {step}");
         }
     }
 
-    /// The workspace sets the cfg for every build. This test fails if the setting is lost or an outer RUSTFLAGS replaces it.
+    /// The workspace sets the cfg for every build. This test fails if the setting is lost or an
+    /// outer RUSTFLAGS replaces it.
     #[test]
     fn every_arena_is_in_this_build() {
         for kind in ArenaKind::ALL {

@@ -1,4 +1,5 @@
-//! The discrete-event world as an arena. It supports every fault of a plan, and it has no real connections.
+//! The discrete-event world as an arena. It supports every fault of a plan, and it has no real
+//! connections.
 //!
 //! Each method calls the method of [`World`] with the same name, which has the full documentation.
 
@@ -15,7 +16,8 @@ use crate::network::{LinkFaults, LinkWeather, Trap};
 use crate::scenario::Capability;
 use crate::world::{ClientId, Counters, Observer, RequestHandle, Settings, Status, Step, World};
 
-pub(super) const PROVIDES: &[Need] = &[Need::GlobalOrder, Need::GhostDisks, Need::NodeOrder, Need::ClientHistory];
+pub(super) const PROVIDES: &[Need] =
+    &[Need::GlobalOrder, Need::GhostDisks, Need::NodeOrder, Need::ClientHistory];
 
 impl<P: Process> Arena<P> for World<P> {
     const PROVIDES: &'static [Need] = PROVIDES;
@@ -81,7 +83,12 @@ impl<P: Process> Arena<P> for World<P> {
         self.local_now(node)
     }
 
-    fn reconfigure(&mut self, node: NodeId, change: impl FnOnce(&mut P::Config), observer: &mut impl Observer<P>) -> bool {
+    fn reconfigure(
+        &mut self,
+        node: NodeId,
+        change: impl FnOnce(&mut P::Config),
+        observer: &mut impl Observer<P>,
+    ) -> bool {
         let Some(mut config) = self.config(node).cloned() else { return false };
         change(&mut config);
         self.reconfigure(node, config, observer)
@@ -107,7 +114,13 @@ impl<P: Process> Arena<P> for World<P> {
         self.resume(node, observer)
     }
 
-    fn set_cut(&mut self, from: NodeId, to: NodeId, cut: bool, observer: &mut impl Observer<P>) -> bool {
+    fn set_cut(
+        &mut self,
+        from: NodeId,
+        to: NodeId,
+        cut: bool,
+        observer: &mut impl Observer<P>,
+    ) -> bool {
         self.set_cut(from, to, cut, observer)
     }
 
@@ -115,11 +128,23 @@ impl<P: Process> Arena<P> for World<P> {
         self.reset(one, other, observer)
     }
 
-    fn set_link_weather(&mut self, from: NodeId, to: NodeId, weather: LinkWeather, observer: &mut impl Observer<P>) -> bool {
+    fn set_link_weather(
+        &mut self,
+        from: NodeId,
+        to: NodeId,
+        weather: LinkWeather,
+        observer: &mut impl Observer<P>,
+    ) -> bool {
         self.set_link_weather(from, to, weather, observer)
     }
 
-    fn set_link_faults(&mut self, from: NodeId, to: NodeId, faults: LinkFaults, observer: &mut impl Observer<P>) -> bool {
+    fn set_link_faults(
+        &mut self,
+        from: NodeId,
+        to: NodeId,
+        faults: LinkFaults,
+        observer: &mut impl Observer<P>,
+    ) -> bool {
         self.set_link_faults(from, to, faults, observer)
     }
 
@@ -127,7 +152,13 @@ impl<P: Process> Arena<P> for World<P> {
         self.add_trap(from, to, trap);
     }
 
-    fn send_for(&mut self, from: NodeId, to: NodeId, message: P::Message, observer: &mut impl Observer<P>) {
+    fn send_for(
+        &mut self,
+        from: NodeId,
+        to: NodeId,
+        message: P::Message,
+        observer: &mut impl Observer<P>,
+    ) {
         self.send_for(from, to, message, observer);
     }
 
@@ -135,7 +166,12 @@ impl<P: Process> Arena<P> for World<P> {
         self.reseed(entropy);
     }
 
-    fn set_client_weather(&mut self, client: ClientId, weather: LinkWeather, observer: &mut impl Observer<P>) -> bool {
+    fn set_client_weather(
+        &mut self,
+        client: ClientId,
+        weather: LinkWeather,
+        observer: &mut impl Observer<P>,
+    ) -> bool {
         self.set_client_weather(client, weather, observer)
     }
 
@@ -143,7 +179,12 @@ impl<P: Process> Arena<P> for World<P> {
         self.cut_short(until_ns, observer);
     }
 
-    fn set_disk_weather(&mut self, node: NodeId, weather: DiskWeather, observer: &mut impl Observer<P>) -> bool {
+    fn set_disk_weather(
+        &mut self,
+        node: NodeId,
+        weather: DiskWeather,
+        observer: &mut impl Observer<P>,
+    ) -> bool {
         self.set_disk_weather(node, weather, observer)
     }
 
@@ -178,7 +219,12 @@ impl<P: Process> Arena<P> for World<P> {
         self.decide_crash(node, executed)
     }
 
-    fn set_clock_rate(&mut self, node: NodeId, rate_ppm: u32, observer: &mut impl Observer<P>) -> bool {
+    fn set_clock_rate(
+        &mut self,
+        node: NodeId,
+        rate_ppm: u32,
+        observer: &mut impl Observer<P>,
+    ) -> bool {
         self.set_clock_rate(node, rate_ppm, observer)
     }
 
@@ -186,7 +232,12 @@ impl<P: Process> Arena<P> for World<P> {
         self.shift_clock(node, by_ns, observer)
     }
 
-    fn set_clock_offset(&mut self, node: NodeId, offset_ns: u64, observer: &mut impl Observer<P>) -> bool {
+    fn set_clock_offset(
+        &mut self,
+        node: NodeId,
+        offset_ns: u64,
+        observer: &mut impl Observer<P>,
+    ) -> bool {
         self.set_clock_offset(node, offset_ns, observer)
     }
 

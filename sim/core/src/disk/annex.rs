@@ -1,7 +1,9 @@
-//! The data of a machine outside of its folder: a user's stores, the files of a state machine, and the file `peers`.
+//! The data of a machine outside of its folder: a user's stores, the files of a state machine, and
+//! the file `peers`.
 //!
-//! They belong to the disk, so they are copied, moved and wiped with it. A process changes them directly, because the calls of
-//! a store block. Not here: the time and the faults of those calls (`squall_handles::host`).
+//! They belong to the disk, so they are copied, moved and wiped with it. A process changes them
+//! directly, because the calls of a store block. Not here: the time and the faults of those calls
+//! (`squall_handles::host`).
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -54,7 +56,9 @@ impl Annex {
 
 impl Clone for Annex {
     fn clone(&self) -> Self {
-        Self(self.0.get().map_or_else(OnceLock::new, |data| Mounted(Arc::new(data.with(|stored| stored.clone()).into())).into()))
+        Self(self.0.get().map_or_else(OnceLock::new, |data| {
+            Mounted(Arc::new(data.with(|stored| stored.clone()).into())).into()
+        }))
     }
 }
 

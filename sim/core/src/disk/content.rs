@@ -1,7 +1,8 @@
 //! The bytes of a file in pages that clones share until one of them writes.
 //!
-//! A clone costs one pointer for each page that was written, and a copy of the last one; the first write after a clone
-//! copies the one page that it touches. Pages that were never written hold no memory.
+//! A clone costs one pointer for each page that was written, and a copy of the last one; the first
+//! write after a clone copies the one page that it touches. Pages that were never written hold no
+//! memory.
 //!
 //! Not here: durability ([`super`]).
 
@@ -14,15 +15,16 @@ pub(super) const FILE_LEN_MAX: u64 = 1 << 30;
 
 const PAGE: usize = 16 * 1024;
 
-/// Up to [`PAGE`] bytes; those after its end are zero. A log grows at its end, so its pages need not be filled with zeros before they
-/// are written.
+/// Up to [`PAGE`] bytes; those after its end are zero. A log grows at its end, so its pages need
+/// not be filled with zeros before they are written.
 type ContentPage = Vec<u8>;
 
 /// A file's length and bytes. Bytes that were never written are zero.
 #[derive(Clone, Debug, Default)]
 pub struct Content {
-    /// Bytes after `len` are zero in every page, so that growing needs no write. The list itself is not shared between clones. Clones
-    /// are rare, and a check for sharing at each write would cost as much as the write.
+    /// Bytes after `len` are zero in every page, so that growing needs no write. The list itself is
+    /// not shared between clones. Clones are rare, and a check for sharing at each write would cost
+    /// as much as the write.
     pages: Vec<Option<Arc<ContentPage>>>,
     /// The page after `pages`. It is not shared either, because a log writes only there.
     last: ContentPage,
@@ -44,7 +46,8 @@ impl Content {
 
     /// Copies bytes from an offset on and returns how many there were before the end of the file.
     pub fn read(&self, offset: u64, into: &mut [u8]) -> usize {
-        let there = usize::try_from(self.len.saturating_sub(offset)).unwrap_or(usize::MAX).min(into.len());
+        let there =
+            usize::try_from(self.len.saturating_sub(offset)).unwrap_or(usize::MAX).min(into.len());
         let mut rest = &mut into[..there];
         let mut position = offset;
         while !rest.is_empty() {
@@ -112,10 +115,14 @@ impl Content {
     #[must_use]
     pub fn same(&self, other: &Self) -> bool {
         self.len == other.len
-            && (0..=self.pages.len().max(other.pages.len())).all(|at| match (self.page(at), other.page(at)) {
-                (Some(one), Some(two)) => std::ptr::eq(one, two) || without_zeros(one) == without_zeros(two),
-                (Some(page), None) | (None, Some(page)) => without_zeros(page).is_empty(),
-                (None, None) => true,
+            && (0..=self.pages.len().max(other.pages.len())).all(|at| {
+                match (self.page(at), other.page(at)) {
+                    (Some(one), Some(two)) => {
+                        std::ptr::eq(one, two) || without_zeros(one) == without_zeros(two)
+                    }
+                    (Some(page), None) | (None, Some(page)) => without_zeros(page).is_empty(),
+                    (None, None) => true,
+                }
             })
     }
 
@@ -165,7 +172,8 @@ impl Content {
         &mut self.last
     }
 
-    /// Zeros part of a page. A page that was never written stays unallocated, so zeros ahead of a log are cheap.
+    /// Zeros part of a page. A page that was never written stays unallocated, so zeros ahead of a
+    /// log are cheap.
     #[cold]
     fn clear(&mut self, page: usize, within: usize, len: usize) {
         let there = self.page(page).map_or(0, Vec::len);
@@ -239,19 +247,34 @@ mod tests {
         assert_eq!((content.pages.len(), content.last.len()), (1, 100));
         let mut read = vec![9; 2 * PAGE];
         assert_eq!(content.read(0, &mut read), 2 * PAGE);
-        assert!(read[..PAGE - 10].iter().all(|byte| *byte == 7) && read[PAGE - 10..].iter().all(|byte| *byte == 0));
+        assert!(
+            read[..PAGE - 10].iter().all(|byte| *byte == 7)
+                && read[PAGE - 10..].iter().all(|byte| *byte == 0)
+        );
         // Bytes that begin with zeros and end with a 1 are written.
         content.write(2 * PAGE as u64, &[0, 0, 1]);
         assert_eq!(content.data_len(), 2 * PAGE as u64 + 3);
         let len = content.len();
         assert!(content.holds(2 * PAGE as u64 + 3, &[0; PAGE]));
-        assert!(content.holds(len - 1, &[0]) && !content.holds(len - 1, &[0, 0]), "the file would grow");
+        assert!(
+            content.holds(len - 1, &[0]) && !content.holds(len - 1, &[0, 0]),
+            "the file would grow"
+        );
         assert!(!content.holds(2 * PAGE as u64 + 2, &[0; PAGE]), "there is a 1");
-        assert!(content.holds(2 * PAGE as u64, &[0, 0, 1]) && content.holds(0, &[7; PAGE - 10]) && content.holds(len, &[]));
-        assert!(!content.holds(2 * PAGE as u64 + 3, &[0, 0, 1]) && !content.holds(1, &[7; PAGE - 10]));
+        assert!(
+            content.holds(2 * PAGE as u64, &[0, 0, 1])
+                && content.holds(0, &[7; PAGE - 10])
+                && content.holds(len, &[])
+        );
+        assert!(
+            !content.holds(2 * PAGE as u64 + 3, &[0, 0, 1]) && !content.holds(1, &[7; PAGE - 10])
+        );
         let clone = content.clone();
         content.write(0, &[0; PAGE]);
-        assert_eq!((content.data_len(), clone.data_len()), (2 * PAGE as u64 + 3, 2 * PAGE as u64 + 3));
+        assert_eq!(
+            (content.data_len(), clone.data_len()),
+            (2 * PAGE as u64 + 3, 2 * PAGE as u64 + 3)
+        );
         assert_eq!(clone.read(0, &mut read[..1]), 1);
         assert_eq!(read[0], 7, "the clone has kept its page");
     }
@@ -282,7 +305,9 @@ mod tests {
         assert_eq!(read, [1; 10]);
         original.read(0, &mut read);
         assert_eq!(read[5], 2);
-        let shared = (0..3).filter(|at| Arc::ptr_eq(original.pages[*at].as_ref().unwrap(), clone.pages[*at].as_ref().unwrap()));
+        let shared = (0..3).filter(|at| {
+            Arc::ptr_eq(original.pages[*at].as_ref().unwrap(), clone.pages[*at].as_ref().unwrap())
+        });
         assert_eq!(shared.count(), 2);
     }
 }

@@ -1,9 +1,10 @@
 //! Damage to the medium: bit rot, misdirected operations and deleted files.
 //!
-//! Damage never changes the promised image, so the difference stays visible. The limits of damage per file (see the store's recovery)
-//! are enforced here, because only this module knows the last bytes of a file. In the latest promised writes, an overwrite or more
-//! than one flipped bit may look like a torn write. Such damage is left out and counted as spared, unless its fault is outside the
-//! atlas.
+//! Damage never changes the promised image, so the difference stays visible. The limits of damage
+//! per file (see the store's recovery) are enforced here, because only this module knows the last
+//! bytes of a file. In the latest promised writes, an overwrite or more than one flipped bit may
+//! look like a torn write. Such damage is left out and counted as spared, unless its fault is
+//! outside the atlas.
 //!
 //! Not here: the choice of the affected operations (`fault`).
 
@@ -27,7 +28,9 @@ impl Disk {
     /// True if a process that starts now finds all promised data unchanged.
     #[must_use]
     pub fn is_intact(&self) -> bool {
-        if self.folder.parted.is_none() && self.files.iter().flatten().all(|file| file.parted.is_none()) {
+        if self.folder.parted.is_none()
+            && self.files.iter().flatten().all(|file| file.parted.is_none())
+        {
             return true;
         }
         let due = self.folder.due();
@@ -42,14 +45,18 @@ impl Disk {
         self.file(name).is_ok_and(|file| !file.is_intact())
     }
 
-    /// Returns whether all promised files are there with their lengths, and each damaged byte is in a place that `places` names for
-    /// its file. That function gets the content without the damage.
-    pub(crate) fn is_damaged_only_in(&self, places: impl Fn(&FileName, &Content) -> Vec<Range<u64>>) -> bool {
+    /// Returns whether all promised files are there with their lengths, and each damaged byte is in
+    /// a place that `places` names for its file. That function gets the content without the damage.
+    pub(crate) fn is_damaged_only_in(
+        &self,
+        places: impl Fn(&FileName, &Content) -> Vec<Range<u64>>,
+    ) -> bool {
         let is_confined = |name: &FileName, file: &File| {
             let (mut seen, due) = (file.seen(), file.due());
             let has_its_length = seen.len() == due.len();
             for place in places(name, &due) {
-                let mut bytes = vec![0; usize::try_from(place.end - place.start).unwrap_or_default()];
+                let mut bytes =
+                    vec![0; usize::try_from(place.end - place.start).unwrap_or_default()];
                 due.read(place.start, &mut bytes);
                 seen.write(place.start, &bytes);
             }
@@ -57,7 +64,8 @@ impl Disk {
         };
         self.folder.due().iter().all(|(name, id)| {
             let file = self.files[id.at()].as_deref();
-            self.folder.live.get(name) == Some(id) && file.is_none_or(|file| file.is_intact() || is_confined(name, file))
+            self.folder.live.get(name) == Some(id)
+                && file.is_none_or(|file| file.is_intact() || is_confined(name, file))
         })
     }
 
@@ -102,11 +110,19 @@ impl Disk {
             let Some(file) = self.files[id.at()].as_mut().map(Arc::make_mut) else { continue };
             if file.rot(position, mask, outside_atlas) { flipped += 1 } else { spared += 1 }
         }
-        if (flipped, spared) == (0, 0) { FaultOutcome::Nothing } else { FaultOutcome::Rotted { flipped, spared } }
+        if (flipped, spared) == (0, 0) {
+            FaultOutcome::Nothing
+        } else {
+            FaultOutcome::Rotted { flipped, spared }
+        }
     }
 
     /// The part of a byte range that a file has on the medium.
-    pub(super) fn span_in(&self, file: &FileName, (from, to): (u64, u64)) -> Option<(FileId, u64, u64)> {
+    pub(super) fn span_in(
+        &self,
+        file: &FileName,
+        (from, to): (u64, u64),
+    ) -> Option<(FileId, u64, u64)> {
         let id = self.folder.media.get(file)?;
         let to = to.min(self.files[id.at()].as_deref()?.media.data_len());
         (from < to).then_some((id, from, to))
@@ -122,8 +138,8 @@ impl Disk {
         })
     }
 
-    /// Writes to a wrong place on the medium, while the page cache shows the data at the right one. False if no wrong
-    /// place is allowed.
+    /// Writes to a wrong place on the medium, while the page cache shows the data at the right one.
+    /// False if no wrong place is allowed.
     pub(super) fn write_astray(
         &mut self,
         (name, offset, bytes): (&FileName, u64, &Bytes),
@@ -144,7 +160,9 @@ impl Disk {
             })
             .collect();
         let total: u64 = spans.iter().map(|(_, from, to)| to - from).sum();
-        let Some((id, slot)) = place(&spans, below(draw(stamp, 0, Field::AstrayTo), total)) else { return Ok(false) };
+        let Some((id, slot)) = place(&spans, below(draw(stamp, 0, Field::AstrayTo), total)) else {
+            return Ok(false);
+        };
         let at = slot * SECTOR;
         if id == own && at < offset + len && offset < at + len {
             return Ok(false);
@@ -163,8 +181,9 @@ impl Disk {
         Ok(true)
     }
 
-    /// Reads from a wrong place. `None` if no attempt finds bytes that a process must recognise as wrong. Inside the
-    /// atlas only reads of a file's beginning are misdirected, because the first sector of every file identifies it.
+    /// Reads from a wrong place. `None` if no attempt finds bytes that a process must recognise as
+    /// wrong. Inside the atlas only reads of a file's beginning are misdirected, because the first
+    /// sector of every file identifies it.
     pub(super) fn read_astray(
         &self,
         (name, offset, len): (&FileName, u64, u64),
@@ -180,15 +199,19 @@ impl Disk {
             .folder
             .live
             .iter()
-            .filter_map(|(_, id)| Some((id, 0, self.files[id.at()].as_deref()?.media.data_len().div_ceil(SECTOR))))
+            .filter_map(|(_, id)| {
+                Some((id, 0, self.files[id.at()].as_deref()?.media.data_len().div_ceil(SECTOR)))
+            })
             .collect();
         let total: u64 = spans.iter().map(|(_, from, to)| to - from).sum();
         (0..TRIES).find_map(|n| {
             let (id, sector) = place(&spans, below(draw(stamp, n, Field::AstrayFrom), total))?;
-            let mut wrong = self.files[id.at()].as_deref()?.read(sector * SECTOR, right.len() as u64).to_vec();
+            let mut wrong =
+                self.files[id.at()].as_deref()?.read(sector * SECTOR, right.len() as u64).to_vec();
             wrong.resize(right.len(), 0);
             let first = wrong.len().min(512);
-            let shows = wrong[..first] != right[..first] && wrong[..first].iter().any(|byte| *byte != 0);
+            let shows =
+                wrong[..first] != right[..first] && wrong[..first].iter().any(|byte| *byte != 0);
             shows.then(|| wrong.into())
         })
     }
@@ -201,7 +224,8 @@ impl File {
 
     /// Flips bits of a byte. False if they must not rot.
     fn rot(&mut self, position: u64, mask: u8, outside_atlas: bool) -> bool {
-        let hit = self.latest.0.iter_mut().filter(|extent| (extent.from..extent.to).contains(&position));
+        let hit =
+            self.latest.0.iter_mut().filter(|extent| (extent.from..extent.to).contains(&position));
         for extent in hit {
             if extent.flips > 0 && !outside_atlas {
                 return false;
@@ -210,7 +234,9 @@ impl File {
         }
         // A pending edit lies over this byte in the page cache, and the page cache does not rot.
         let covered = |edit: &Pending<Edit>| match &edit.what {
-            Edit::Write { offset, bytes } => (*offset..offset + bytes.len() as u64).contains(&position),
+            Edit::Write { offset, bytes } => {
+                (*offset..offset + bytes.len() as u64).contains(&position)
+            }
             Edit::Truncate { len } => position >= *len,
         };
         if self.edits.iter().any(covered) {

@@ -1,8 +1,9 @@
-//! The device: executes one operation after the other with drawn latencies, and decides about those in flight at a crash.
+//! The device: executes one operation after the other with drawn latencies, and decides about those
+//! in flight at a crash.
 //!
-//! An operation takes effect at the instant at which it completes. At a crash, a drawn prefix of the operations in flight
-//! is executed, without an answer to the process. If the device reorders, it is a drawn set instead, with all
-//! dependencies of its members (`order`).
+//! An operation takes effect at the instant at which it completes. At a crash, a drawn prefix of
+//! the operations in flight is executed, without an answer to the process. If the device reorders,
+//! it is a drawn set instead, with all dependencies of its members (`order`).
 //!
 //! Not here: the effects of operations ([`super::Disk`]), their faults (`fault`).
 
@@ -42,7 +43,8 @@ pub(super) enum Field {
 /// The speed of a disk. In each range all values are equally likely.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DiskWeather {
-    /// Shortest and longest time of an operation that changes a file or the folder in the page cache.
+    /// Shortest and longest time of an operation that changes a file or the folder in the page
+    /// cache.
     pub write_min_ns: u64,
     /// See [`Self::write_min_ns`].
     pub write_max_ns: u64,
@@ -54,7 +56,8 @@ pub struct DiskWeather {
     pub fsync_min_ns: u64,
     /// See [`Self::fsync_min_ns`].
     pub fsync_max_ns: u64,
-    /// Slow operations per million. They take a time from [`Self::slow_min_ns`] to [`Self::slow_max_ns`] instead.
+    /// Slow operations per million. They take a time from [`Self::slow_min_ns`] to
+    /// [`Self::slow_max_ns`] instead.
     pub slow_ppm: u32,
     /// Shortest and longest time of an operation that is slow.
     pub slow_min_ns: u64,
@@ -84,7 +87,9 @@ impl DiskWeather {
 
     fn latency_ns(&self, op: &DiskOp, bits: u64) -> u64 {
         let (min_ns, max_ns) = match op {
-            DiskOp::WriteSync { .. } => (self.write_min_ns + self.fsync_min_ns, self.write_max_ns + self.fsync_max_ns),
+            DiskOp::WriteSync { .. } => {
+                (self.write_min_ns + self.fsync_min_ns, self.write_max_ns + self.fsync_max_ns)
+            }
             DiskOp::Sync { .. } | DiskOp::SyncDir => (self.fsync_min_ns, self.fsync_max_ns),
             DiskOp::Read { .. } | DiskOp::List => (self.read_min_ns, self.read_max_ns),
             _ => (self.write_min_ns, self.write_max_ns),
@@ -207,12 +212,14 @@ impl Device {
         ended
     }
 
-    /// Sets a breakpoint before the completion of the operation with this number. The first one of a boot is 1.
+    /// Sets a breakpoint before the completion of the operation with this number. The first one of
+    /// a boot is 1.
     pub(crate) fn break_before(&mut self, nth: Option<u64>) {
         self.break_before = nth.filter(|nth| *nth > self.done);
     }
 
-    /// Returns the number of the operation that is about to complete if it has a breakpoint, and removes the breakpoint.
+    /// Returns the number of the operation that is about to complete if it has a breakpoint, and
+    /// removes the breakpoint.
     #[inline]
     pub(crate) fn take_break(&mut self) -> Option<u64> {
         self.break_before.take_if(|nth| *nth == self.done + 1)
@@ -223,34 +230,40 @@ impl Device {
         self.executed_at_crash = Some(executed);
     }
 
-    /// Queues an operation. True if it is in progress now, so that its completion must be scheduled.
+    /// Queues an operation. True if it is in progress now, so that its completion must be
+    /// scheduled.
     #[doc(hidden)]
     pub fn issue(&mut self, op: OpId, what: DiskOp) -> bool {
         // Built in place, to save a move (see `Effects::push_with`).
         self.queue.extend(std::iter::once_with(|| Issued { op, what, stamp: self.next }));
         self.next.ordinal += 1;
-        // A store seldom has more than two operations in flight, so the second one must be able to overtake.
-        let overtakes = !self.faults.is_calm() && self.queue.len() > 1 && self.pick() == self.queue.len() - 1;
+        // A store seldom has more than two operations in flight, so the second one must be able to
+        // overtake.
+        let overtakes =
+            !self.faults.is_calm() && self.queue.len() > 1 && self.pick() == self.queue.len() - 1;
         if overtakes {
             self.serving = self.queue.len() - 1;
         }
         overtakes || self.queue.len() == 1
     }
 
-    /// The latency of the operation in progress, counted from now, and bits to break ties. `None` if there is no
-    /// operation or the disk is stalled.
+    /// The latency of the operation in progress, counted from now, and bits to break ties. `None`
+    /// if there is no operation or the disk is stalled.
     #[inline]
     pub(crate) fn head_latency(&self) -> Option<(u64, u64)> {
         let head = self.queue.get(self.serving).filter(|_| !self.weather.stalled)?;
         let bits = self.draw(head.stamp, 0, Field::Latency);
-        if self.weather.slow_ppm > 0 && chance_ppm(self.draw(head.stamp, 0, Field::Slow), self.weather.slow_ppm) {
+        if self.weather.slow_ppm > 0
+            && chance_ppm(self.draw(head.stamp, 0, Field::Slow), self.weather.slow_ppm)
+        {
             let slow = self.draw(head.stamp, 0, Field::SlowLatency);
             return Some((between(slow, self.weather.slow_min_ns, self.weather.slow_max_ns), bits));
         }
         Some((self.weather.latency_ns(&head.what, bits), bits))
     }
 
-    /// Executes the operation in progress. The bytes of a write move to the disk and are missing in the result.
+    /// Executes the operation in progress. The bytes of a write move to the disk and are missing in
+    /// the result.
     #[inline(always)] // It has one caller, which takes the parts.
     #[doc(hidden)]
     pub fn complete(&mut self) -> Option<Completed> {
@@ -264,25 +277,38 @@ impl Device {
         }
         let (result, touch) = self.execute(&mut issued);
         self.serving = self.pick();
-        Some(Completed { issued, result, touch: touch.or((at > 0).then_some(DiskAnomaly::OutOfOrder)) })
+        Some(Completed {
+            issued,
+            result,
+            touch: touch.or((at > 0).then_some(DiskAnomaly::OutOfOrder)),
+        })
     }
 
-    fn execute(&mut self, issued: &mut Issued) -> (Result<DiskReply, DiskError>, Option<DiskAnomaly>) {
+    fn execute(
+        &mut self,
+        issued: &mut Issued,
+    ) -> (Result<DiskReply, DiskError>, Option<DiskAnomaly>) {
         let key = self.key;
-        self.disk.suffer(issued, &mut self.faults, &|stamp, sector, field| draw(key, stamp, sector, field))
+        self.disk.suffer(issued, &mut self.faults, &|stamp, sector, field| {
+            draw(key, stamp, sector, field)
+        })
     }
 
-    /// Picks the next operation: the first, or with reordering a drawn one that depends on none before it.
+    /// Picks the next operation: the first, or with reordering a drawn one that depends on none
+    /// before it.
     fn pick(&self) -> usize {
         if self.queue.len() < 2 || !self.faults.reorders() {
             return 0;
         }
-        let is_free = |at: &usize| !self.queue.range(..*at).any(|earlier| depends(&self.queue[*at].what, &earlier.what));
+        let is_free = |at: &usize| {
+            !self.queue.range(..*at).any(|earlier| depends(&self.queue[*at].what, &earlier.what))
+        };
         let rank = |at: &usize| self.draw(self.queue[*at].stamp, 0, Field::Order);
         (0..self.queue.len()).filter(is_free).min_by_key(rank).unwrap_or(0)
     }
 
-    /// Handles the end of a process: executes a drawn part of the operations in flight and drops the rest.
+    /// Handles the end of a process: executes a drawn part of the operations in flight and drops
+    /// the rest.
     pub(crate) fn crash(&mut self) -> Crash {
         let mut crash = Crash { in_flight: self.queue.len() as u64, executed: 0 };
         let (reorders, serving) = (self.faults.reorders(), std::mem::take(&mut self.serving));
@@ -324,7 +350,13 @@ impl Device {
     #[doc(hidden)]
     pub fn lose_power(&mut self) -> PowerLoss {
         self.power_losses += 1;
-        let style = mix(self.key, u64::from(self.next.boot), self.power_losses, 0, Field::PowerLossStyle as u64);
+        let style = mix(
+            self.key,
+            u64::from(self.next.boot),
+            self.power_losses,
+            0,
+            Field::PowerLossStyle as u64,
+        );
         let key = self.key;
         self.disk.lose_power(style, &|stamp, sector, field| draw(key, stamp, sector, field))
     }

@@ -55,9 +55,10 @@ pub(super) struct Directory {
 impl Directory {
     #[inline]
     pub(super) fn get(&self, name: &FileName) -> Option<FileId> {
-        // A process uses clones of one name for a file, and mostly for one of the last files. Comparing pointers nearly
-        // always finds it.
-        let same = self.entries.iter().rev().take(4).find(|(known, _)| Arc::ptr_eq(&known.0, &name.0));
+        // A process uses clones of one name for a file, and mostly for one of the last files.
+        // Comparing pointers nearly always finds it.
+        let same =
+            self.entries.iter().rev().take(4).find(|(known, _)| Arc::ptr_eq(&known.0, &name.0));
         let found = same.or_else(|| self.entries.get(self.position(name).ok()?));
         found.map(|(_, file)| *file)
     }
@@ -88,7 +89,8 @@ impl Directory {
         }
     }
 
-    /// Removes a name if it still leads to this file. It may lead to another one if an earlier change was lost.
+    /// Removes a name if it still leads to this file. It may lead to another one if an earlier
+    /// change was lost.
     fn unlink(&mut self, name: &FileName, file: FileId) {
         if let Ok(at) = self.position(name)
             && self.entries[at].1 == file
@@ -131,16 +133,23 @@ impl Folder {
     pub(super) fn files(&self) -> impl Iterator<Item = FileId> {
         let versions = [Some(&self.live), Some(&self.media), self.parted.as_ref()];
         let changed = self.changes.iter().map(|pending| {
-            let (Change::Link { file, .. } | Change::Rename { file, .. } | Change::Unlink { file, .. }) = pending.what;
+            let (Change::Link { file, .. }
+            | Change::Rename { file, .. }
+            | Change::Unlink { file, .. }) = pending.what;
             file
         });
-        versions.into_iter().flatten().flat_map(|version| version.iter().map(|(_, id)| id)).chain(changed)
+        versions
+            .into_iter()
+            .flatten()
+            .flat_map(|version| version.iter().map(|(_, id)| id))
+            .chain(changed)
     }
 
     pub(super) fn sync(&mut self) {
         for change in &mut self.changes {
             if !change.hold.is_for_ever() {
-                // Applied again even if the medium has it, because an older change may just have overwritten it.
+                // Applied again even if the medium has it, because an older change may just have
+                // overwritten it.
                 self.media.apply(&change.what);
                 (change.hold, change.on_media) = (Hold::Dirty, true);
             }
@@ -153,19 +162,24 @@ impl Folder {
             return;
         }
         self.part();
-        for change in self.changes.iter_mut().filter(|change| change.hold == Hold::Dirty && !change.on_media) {
+        for change in
+            self.changes.iter_mut().filter(|change| change.hold == Hold::Dirty && !change.on_media)
+        {
             change.hold = Hold::Lied { outside_atlas };
         }
         self.promise();
     }
 
-    /// Fails a sync. A drawn part of the changes reaches the medium, and the process still sees all of them.
+    /// Fails a sync. A drawn part of the changes reaches the medium, and the process still sees all
+    /// of them.
     pub(super) fn sync_failing(&mut self, draw: &Draw<'_>) {
         if self.changes.is_empty() {
             return;
         }
         self.part();
-        for change in self.changes.iter_mut().filter(|change| change.hold == Hold::Dirty && !change.on_media) {
+        for change in
+            self.changes.iter_mut().filter(|change| change.hold == Hold::Dirty && !change.on_media)
+        {
             if draw(change.stamp, 0, Field::SyncFailed) & 1 == 1 {
                 self.media.apply(&change.what);
                 change.on_media = true;
@@ -176,7 +190,11 @@ impl Folder {
     }
 
     fn promise(&mut self) {
-        for change in self.changes.iter_mut().filter(|change| !change.promised && change.hold != Hold::Forgotten) {
+        for change in self
+            .changes
+            .iter_mut()
+            .filter(|change| !change.promised && change.hold != Hold::Forgotten)
+        {
             change.promised = true;
             if let Some(parted) = &mut self.parted {
                 parted.apply(&change.what);
@@ -203,7 +221,9 @@ impl Folder {
 
     pub(super) fn agree(&mut self) {
         // Forgotten changes are in neither version.
-        let is_in_both = |change: &Pending<Change>| change.hold == Hold::Forgotten || change.on_media && change.promised;
+        let is_in_both = |change: &Pending<Change>| {
+            change.hold == Hold::Forgotten || change.on_media && change.promised
+        };
         if !self.scarred && self.changes.iter().all(is_in_both) {
             self.parted = None;
         }

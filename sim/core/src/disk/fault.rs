@@ -1,7 +1,9 @@
-//! Disk faults other than power loss: errors, a full device, lying syncs, misdirected operations and bit rot.
+//! Disk faults other than power loss: errors, a full device, lying syncs, misdirected operations
+//! and bit rot.
 //!
-//! A lasting fault is registered under a number until it is cleared. Without active faults, an operation pays only one
-//! comparison. The effect of a fault on an operation is reported as a [`DiskAnomaly`], beside the result.
+//! A lasting fault is registered under a number until it is cleared. Without active faults, an
+//! operation pays only one comparison. The effect of a fault on an operation is reported as a
+//! [`DiskAnomaly`], beside the result.
 //!
 //! Not here: the effects of lies and errors on a file (`file`), the limits of damage (`damage`).
 
@@ -33,7 +35,10 @@ impl Kinds {
     /// As a word, for hashes.
     #[must_use]
     pub const fn bits(self) -> u64 {
-        self.write as u64 | (self.sync as u64) << 1 | (self.read as u64) << 2 | (self.meta as u64) << 3
+        self.write as u64
+            | (self.sync as u64) << 1
+            | (self.read as u64) << 2
+            | (self.meta as u64) << 3
     }
 }
 
@@ -49,8 +54,8 @@ pub enum DiskFault {
         error: DiskError,
         /// The number of operations that fail; all of them if absent.
         times: Option<u64>,
-        /// Has no effect, because errors never damage promised data. The field exists because a plan may set it for every
-        /// fault.
+        /// Has no effect, because errors never damage promised data. The field exists because a
+        /// plan may set it for every fault.
         outside_atlas: bool,
     },
     /// The device has little space left.
@@ -100,9 +105,11 @@ pub enum DiskFault {
     },
     /// All files are deleted, once.
     Wipe,
-    /// The disk is replaced by a new, empty one, once. Nobody expects the data of the old one on it.
+    /// The disk is replaced by a new, empty one, once. Nobody expects the data of the old one on
+    /// it.
     Replace,
-    /// The node starts with another folder or other settings than it had. This only reports it: the run has made the change.
+    /// The node starts with another folder or other settings than it had. This only reports it: the
+    /// run has made the change.
     Slip(SlipKind),
 }
 
@@ -128,8 +135,14 @@ impl DiskFault {
     /// True if the fault stays until it is cleared. The others happen once.
     pub(crate) const fn lasts(&self) -> bool {
         match self {
-            Self::Errors { .. } | Self::Full { .. } | Self::Lying { .. } | Self::Misdirect { .. } | Self::Reorder => true,
-            Self::Rot { .. } | Self::RotIn { .. } | Self::Wipe | Self::Replace | Self::Slip(_) => false,
+            Self::Errors { .. }
+            | Self::Full { .. }
+            | Self::Lying { .. }
+            | Self::Misdirect { .. }
+            | Self::Reorder => true,
+            Self::Rot { .. } | Self::RotIn { .. } | Self::Wipe | Self::Replace | Self::Slip(_) => {
+                false
+            }
         }
     }
 }
@@ -181,7 +194,8 @@ impl InForce {
         self.0.is_empty()
     }
 
-    /// Begins a fault. The free space of a [`DiskFault::Full`] is kept as that of the empty device, so that it stays the same.
+    /// Begins a fault. The free space of a [`DiskFault::Full`] is kept as that of the empty device,
+    /// so that it stays the same.
     pub(super) fn begin(&mut self, id: u32, mut fault: DiskFault, used_bytes: u64) {
         if let DiskFault::Full { free_bytes } = &mut fault {
             *free_bytes = free_bytes.saturating_add(used_bytes);
@@ -201,13 +215,16 @@ impl InForce {
 
     /// The total size of files that the strictest [`DiskFault::Full`] allows.
     pub(super) fn capacity_bytes(&self) -> Option<u64> {
-        let free =
-            |(_, fault): &(u32, DiskFault)| if let DiskFault::Full { free_bytes } = fault { Some(*free_bytes) } else { None };
+        let free = |(_, fault): &(u32, DiskFault)| {
+            if let DiskFault::Full { free_bytes } = fault { Some(*free_bytes) } else { None }
+        };
         self.0.iter().filter_map(free).min()
     }
 
     fn lies(&self) -> Option<bool> {
-        let lies = |fault: &DiskFault| if let DiskFault::Lying { outside_atlas } = fault { Some(*outside_atlas) } else { None };
+        let lies = |fault: &DiskFault| {
+            if let DiskFault::Lying { outside_atlas } = fault { Some(*outside_atlas) } else { None }
+        };
         self.0.iter().filter_map(|(_, fault)| lies(fault)).reduce(|one, other| one && other)
     }
 
@@ -224,7 +241,8 @@ impl InForce {
         })
     }
 
-    /// The number of reads or writes that are still to be misdirected, and the fault's `outside_atlas`.
+    /// The number of reads or writes that are still to be misdirected, and the fault's
+    /// `outside_atlas`.
     fn astray(&mut self, is_read: bool) -> Option<(&mut u64, bool)> {
         self.0.iter_mut().find_map(|(_, fault)| {
             let DiskFault::Misdirect { reads, writes, outside_atlas } = fault else { return None };
@@ -239,7 +257,12 @@ pub(super) type Suffered = (Result<DiskReply, DiskError>, Option<DiskAnomaly>);
 
 impl Disk {
     /// Executes an operation while faults are active.
-    pub(super) fn suffer(&mut self, issued: &mut Issued, faults: &mut InForce, draw: &Draw<'_>) -> Suffered {
+    pub(super) fn suffer(
+        &mut self,
+        issued: &mut Issued,
+        faults: &mut InForce,
+        draw: &Draw<'_>,
+    ) -> Suffered {
         if let Some(error) = faults.fails(first_kind(&issued.what)) {
             self.fail(issued, draw);
             return (Err(error), Some(DiskAnomaly::Failed(error)));
@@ -268,7 +291,9 @@ impl Disk {
 
     /// Executes the write half of a [`DiskOp::WriteSync`], and lets its sync half fail.
     fn fail_half(&mut self, issued: &Issued, error: DiskError, draw: &Draw<'_>) -> Suffered {
-        let DiskOp::WriteSync { file, offset, bytes } = &issued.what else { return (Err(error), None) };
+        let DiskOp::WriteSync { file, offset, bytes } = &issued.what else {
+            return (Err(error), None);
+        };
         let mut write = DiskOp::Write { file: file.clone(), offset: *offset, bytes: bytes.clone() };
         let written = self.execute_taking(&mut write, issued.stamp);
         if written.is_err() {
@@ -283,7 +308,9 @@ impl Disk {
         match &issued.what {
             DiskOp::Sync { file } => self.forget(file, issued, draw),
             DiskOp::SyncDir if self.tree.is_none() => self.folder.sync_failing(draw),
-            DiskOp::Write { .. } | DiskOp::WriteSync { .. } => self.write_in_part(&issued.what, issued, draw),
+            DiskOp::Write { .. } | DiskOp::WriteSync { .. } => {
+                self.write_in_part(&issued.what, issued, draw)
+            }
             _ => {}
         }
     }
@@ -301,7 +328,11 @@ impl Disk {
 
     /// Writes a drawn part of the bytes of a failed write into the page cache, if there is room.
     fn write_in_part(&mut self, what: &DiskOp, issued: &Issued, draw: &Draw<'_>) {
-        let (DiskOp::Write { file, offset, bytes } | DiskOp::WriteSync { file, offset, bytes }) = what else { return };
+        let (DiskOp::Write { file, offset, bytes } | DiskOp::WriteSync { file, offset, bytes }) =
+            what
+        else {
+            return;
+        };
         // A program is told of a short write instead.
         if self.tree.is_some() {
             return;
@@ -313,11 +344,17 @@ impl Disk {
         let _ = self.execute_taking(&mut write, issued.stamp);
     }
 
-    fn go_astray(&mut self, issued: &mut Issued, faults: &mut InForce, draw: &Draw<'_>) -> Option<Suffered> {
+    fn go_astray(
+        &mut self,
+        issued: &mut Issued,
+        faults: &mut InForce,
+        draw: &Draw<'_>,
+    ) -> Option<Suffered> {
         match &issued.what {
             DiskOp::Read { file, offset, len } => {
                 let (left, outside_atlas) = faults.astray(true)?;
-                let wrong = self.read_astray((file, *offset, *len), issued.stamp, outside_atlas, draw)?;
+                let wrong =
+                    self.read_astray((file, *offset, *len), issued.stamp, outside_atlas, draw)?;
                 *left -= 1;
                 Some((Ok(DiskReply::Bytes(wrong)), Some(DiskAnomaly::ReadAstray)))
             }
@@ -335,7 +372,8 @@ impl Disk {
                     }
                     Ok(false) => {
                         let result = self.execute_taking(&mut issued.what, issued.stamp);
-                        let anomaly = if result.is_err() { DiskAnomaly::NoRoom } else { DiskAnomaly::Spared };
+                        let anomaly =
+                            if result.is_err() { DiskAnomaly::NoRoom } else { DiskAnomaly::Spared };
                         Some((result, Some(anomaly)))
                     }
                     Err(error) => Some((Err(error), Some(DiskAnomaly::NoRoom))),
@@ -347,7 +385,8 @@ impl Disk {
 
     fn lie(&mut self, issued: &mut Issued, outside_atlas: bool) -> Suffered {
         if let DiskOp::WriteSync { file, offset, bytes } = &mut issued.what {
-            let mut write = DiskOp::Write { file: file.clone(), offset: *offset, bytes: std::mem::take(bytes) };
+            let mut write =
+                DiskOp::Write { file: file.clone(), offset: *offset, bytes: std::mem::take(bytes) };
             if let Err(error) = self.execute_taking(&mut write, issued.stamp) {
                 return (Err(error), Some(DiskAnomaly::NoRoom));
             }
@@ -369,7 +408,12 @@ impl Disk {
             }
             DiskFault::RotIn { key, bits, segment, bytes, outside_atlas } => {
                 let draw = |n: u64| mix(disk_key, key, n, 0, Field::Rot as u64);
-                self.rot(bits, |disk| disk.span_in(&segment.file_name(), bytes).into_iter().collect(), outside_atlas, draw)
+                self.rot(
+                    bits,
+                    |disk| disk.span_in(&segment.file_name(), bytes).into_iter().collect(),
+                    outside_atlas,
+                    draw,
+                )
             }
             DiskFault::Wipe => {
                 self.wipe();

@@ -1,8 +1,9 @@
 //! One file: its image on the medium, its pending edits in the page cache, and its promised image.
 //!
-//! Without faults the promised image equals the medium, and only one image is kept. The two images differ after a lying
-//! or failed sync, a misdirected write or bit rot. Then both are kept until they agree again. A process reads the medium
-//! with every pending edit applied, in the order of the edits.
+//! Without faults the promised image equals the medium, and only one image is kept. The two images
+//! differ after a lying or failed sync, a misdirected write or bit rot. Then both are kept until
+//! they agree again. A process reads the medium with every pending edit applied, in the order of
+//! the edits.
 //!
 //! Not here: the effects of a power loss (`power`), bit rot and misdirected writes (`damage`).
 
@@ -28,15 +29,16 @@ pub(super) struct Pending<T> {
     is_piece: bool,
 }
 
-/// The reason why a change does not reach the medium. Each fault says whether its consequences are outside the atlas.
+/// The reason why a change does not reach the medium. Each fault says whether its consequences are
+/// outside the atlas.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Hold {
     /// No fault. The next honest sync makes the change durable.
     Dirty,
     /// A lying device accepted the change. The next honest sync still makes it durable.
     Lied { outside_atlas: bool },
-    /// A sync failed and marked the change clean. No later sync writes or promises it, not even in a later boot. A
-    /// process that needs the data must write it again.
+    /// A sync failed and marked the change clean. No later sync writes or promises it, not even in
+    /// a later boot. A process that needs the data must write it again.
     Forgotten,
     /// The device wrote the change to a wrong place.
     Astray { outside_atlas: bool },
@@ -67,17 +69,26 @@ impl Pending<Edit> {
         self.hold == Hold::Dirty && !self.on_media
     }
 
-    /// The parts of the edit that a failed sync keeps or forgets each by itself, with their numbers: the sectors of half of
-    /// the dirty writes, and otherwise the whole edit.
+    /// The parts of the edit that a failed sync keeps or forgets each by itself, with their
+    /// numbers: the sectors of half of the dirty writes, and otherwise the whole edit.
     fn pieces(self, draw: &Draw<'_>) -> Vec<(u64, Self)> {
         let tears = self.is_dirty() && draw(self.stamp, 0, Field::SyncFailed) & 2 == 2;
         match &self.what {
-            Edit::Write { offset, bytes } if tears && offset % SECTOR + bytes.len() as u64 > SECTOR => {
+            Edit::Write { offset, bytes }
+                if tears && offset % SECTOR + bytes.len() as u64 > SECTOR =>
+            {
                 let (mut offset, mut rest, mut pieces) = (*offset, bytes.clone(), Vec::new());
                 while !rest.is_empty() {
-                    let bytes = rest.split_to(usize::try_from(SECTOR - offset % SECTOR).unwrap_or(usize::MAX).min(rest.len()));
+                    let bytes = rest.split_to(
+                        usize::try_from(SECTOR - offset % SECTOR)
+                            .unwrap_or(usize::MAX)
+                            .min(rest.len()),
+                    );
                     let len = bytes.len() as u64;
-                    let piece = Self { is_piece: true, ..Self::new(self.stamp, Edit::Write { offset, bytes }) };
+                    let piece = Self {
+                        is_piece: true,
+                        ..Self::new(self.stamp, Edit::Write { offset, bytes })
+                    };
                     pieces.push((1 + offset / SECTOR, piece));
                     offset += len;
                 }
@@ -97,7 +108,8 @@ pub(super) struct Extent {
     pub(super) flips: u64,
 }
 
-/// The latest promised writes. There are several, because a log may remove its last frame by writing zeros over it.
+/// The latest promised writes. There are several, because a log may remove its last frame by
+/// writing zeros over it.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Latest(pub(super) [Extent; 3]);
 
@@ -130,7 +142,8 @@ pub(super) struct File {
     pub(super) edits: Vec<Pending<Edit>>,
     /// The length that the process sees.
     pub(super) len: u64,
-    /// The latest promised writes, newest first. After damage there, a write may look as if it had never happened.
+    /// The latest promised writes, newest first. After damage there, a write may look as if it had
+    /// never happened.
     pub(super) latest: Latest,
     /// The two images differ by more than the pending edits.
     pub(super) scarred: bool,
@@ -147,8 +160,14 @@ impl File {
         self.parted.get_or_insert_with(|| self.media.clone())
     }
 
-    pub(super) fn write(&mut self, stamp: Stamp, offset: u64, bytes: Bytes) -> Result<(), DiskError> {
-        // An empty write changes nothing, even far behind the end. POSIX keeps the file and its length, too.
+    pub(super) fn write(
+        &mut self,
+        stamp: Stamp,
+        offset: u64,
+        bytes: Bytes,
+    ) -> Result<(), DiskError> {
+        // An empty write changes nothing, even far behind the end. POSIX keeps the file and its
+        // length, too.
         if bytes.is_empty() {
             return Ok(());
         }
@@ -159,7 +178,12 @@ impl File {
 
     /// A write and an honest sync; returns the first byte that changed.
     #[inline]
-    pub(super) fn write_sync(&mut self, stamp: Stamp, offset: u64, bytes: Bytes) -> Result<u64, DiskError> {
+    pub(super) fn write_sync(
+        &mut self,
+        stamp: Stamp,
+        offset: u64,
+        bytes: Bytes,
+    ) -> Result<u64, DiskError> {
         if !self.edits.is_empty() || self.parted.is_some() || bytes.is_empty() {
             self.write(stamp, offset, bytes)?;
             return Ok(self.sync());
@@ -187,8 +211,8 @@ impl File {
         if len > self.len { self.truncate(stamp, len) } else { Ok(()) }
     }
 
-    /// Makes all edits durable that still can be, and promises all except forgotten ones. Returns the first byte of the
-    /// promised image that changed.
+    /// Makes all edits durable that still can be, and promises all except forgotten ones. Returns
+    /// the first byte of the promised image that changed.
     pub(super) fn sync(&mut self) -> u64 {
         if self.edits.iter().any(|edit| matches!(edit.hold, Hold::Astray { .. })) {
             self.part();
@@ -197,7 +221,8 @@ impl File {
         let mut edits = std::mem::take(&mut self.edits);
         for edit in &mut edits {
             if !edit.hold.is_for_ever() {
-                // Applied again even if the medium has it, because an older edit may just have overwritten it.
+                // Applied again even if the medium has it, because an older edit may just have
+                // overwritten it.
                 let changed = edit.what.first_changed(&self.media);
                 if changed < u64::MAX {
                     edit.what.apply(&mut self.media);
@@ -233,14 +258,17 @@ impl File {
         from
     }
 
-    /// Fails a sync. A drawn part of the dirty edits reaches the medium. The rest is marked clean and never reaches it.
-    /// The page cache still shows the rest, or the older data if `reverts` is set.
+    /// Fails a sync. A drawn part of the dirty edits reaches the medium. The rest is marked clean
+    /// and never reaches it. The page cache still shows the rest, or the older data if `reverts` is
+    /// set.
     pub(super) fn sync_failing(&mut self, reverts: bool, draw: &Draw<'_>) {
         if self.edits.is_empty() {
             return;
         }
         self.part();
-        for (number, mut edit) in std::mem::take(&mut self.edits).into_iter().flat_map(|edit| edit.pieces(draw)) {
+        for (number, mut edit) in
+            std::mem::take(&mut self.edits).into_iter().flat_map(|edit| edit.pieces(draw))
+        {
             if edit.is_dirty() && draw(edit.stamp, number, Field::SyncFailed) & 1 == 1 {
                 edit.what.apply(&mut self.media);
                 edit.on_media = true;
@@ -255,8 +283,8 @@ impl File {
         self.len = self.seen().len();
     }
 
-    /// Promises an edit. Returns the first byte that this changed in a separate promised image, and `u64::MAX` if there
-    /// is none.
+    /// Promises an edit. Returns the first byte that this changed in a separate promised image, and
+    /// `u64::MAX` if there is none.
     fn promise(&mut self, edit: &mut Pending<Edit>) -> u64 {
         if edit.hold == Hold::Forgotten || std::mem::replace(&mut edit.promised, true) {
             return u64::MAX;
@@ -278,7 +306,9 @@ impl File {
         } else {
             let mut below: Vec<Edit> = Vec::new();
             self.edits.retain(|edit| {
-                let stays = !edit.on_media || !edit.promised || below.iter().any(|other| other.touches(&edit.what));
+                let stays = !edit.on_media
+                    || !edit.promised
+                    || below.iter().any(|other| other.touches(&edit.what));
                 if stays {
                     below.push(edit.what.clone());
                 }
@@ -291,9 +321,13 @@ impl File {
     /// Returns to one image if no difference is left.
     pub(super) fn agree(&mut self) {
         // Forgotten edits are in neither image.
-        let is_in_both = |edit: &Pending<Edit>| edit.hold == Hold::Forgotten || edit.on_media && edit.promised;
+        let is_in_both =
+            |edit: &Pending<Edit>| edit.hold == Hold::Forgotten || edit.on_media && edit.promised;
         if self.parted.is_some() && !self.scarred && self.edits.iter().all(is_in_both) {
-            assert!(self.parted.as_ref().is_some_and(|parted| parted.same(&self.media)), "images that agree are equal");
+            assert!(
+                self.parted.as_ref().is_some_and(|parted| parted.same(&self.media)),
+                "images that agree are equal"
+            );
             self.parted = None;
         }
     }
@@ -305,8 +339,8 @@ impl File {
         content
     }
 
-    /// The content that a process would see if every promise had been kept. Applying all edits in order puts later
-    /// promised edits over earlier ones that were not promised.
+    /// The content that a process would see if every promise had been kept. Applying all edits in
+    /// order puts later promised edits over earlier ones that were not promised.
     pub(super) fn due(&self) -> Content {
         let mut content = self.promised().clone();
         self.edits.iter().for_each(|edit| edit.what.apply(&mut content));
@@ -333,7 +367,10 @@ impl File {
 }
 
 fn end_of(offset: u64, bytes: &Bytes) -> Result<u64, DiskError> {
-    offset.checked_add(bytes.len() as u64).filter(|end| *end <= FILE_LEN_MAX).ok_or(DiskError::NoSpace)
+    offset
+        .checked_add(bytes.len() as u64)
+        .filter(|end| *end <= FILE_LEN_MAX)
+        .ok_or(DiskError::NoSpace)
 }
 
 impl Edit {
@@ -344,8 +381,9 @@ impl Edit {
         }
     }
 
-    /// The first byte that the edit changes; `u64::MAX` if it changes none. A file that grows changes after its old end. Writing the
-    /// same bytes again changes nothing, and neither do zeros over unwritten bytes. A reader that follows a log can skip those.
+    /// The first byte that the edit changes; `u64::MAX` if it changes none. A file that grows
+    /// changes after its old end. Writing the same bytes again changes nothing, and neither do
+    /// zeros over unwritten bytes. A reader that follows a log can skip those.
     fn first_changed(&self, content: &Content) -> u64 {
         match self {
             Self::Write { offset, bytes } if content.holds(*offset, bytes) => u64::MAX,
@@ -355,16 +393,19 @@ impl Edit {
 
     fn touches(&self, other: &Self) -> bool {
         match (self, other) {
-            (Self::Write { offset: one, bytes: some }, Self::Write { offset: two, bytes: more }) => {
-                *one < two + more.len() as u64 && *two < one + some.len() as u64
-            }
+            (
+                Self::Write { offset: one, bytes: some },
+                Self::Write { offset: two, bytes: more },
+            ) => *one < two + more.len() as u64 && *two < one + some.len() as u64,
             _ => true,
         }
     }
 
     /// Shows the edit in a window of the file that begins at `start`.
     fn overlay(&self, start: u64, window: &mut [u8]) {
-        let within = |position: u64| usize::try_from(position.saturating_sub(start)).unwrap_or(usize::MAX).min(window.len());
+        let within = |position: u64| {
+            usize::try_from(position.saturating_sub(start)).unwrap_or(usize::MAX).min(window.len())
+        };
         match self {
             Self::Truncate { len } => {
                 let cut = within(*len);
@@ -373,7 +414,8 @@ impl Edit {
             Self::Write { offset, bytes } => {
                 let (first, end) = (within(*offset), within(offset + bytes.len() as u64));
                 if first < end {
-                    let skipped = usize::try_from(start.saturating_sub(*offset)).unwrap_or(usize::MAX);
+                    let skipped =
+                        usize::try_from(start.saturating_sub(*offset)).unwrap_or(usize::MAX);
                     window[first..end].copy_from_slice(&bytes[skipped..skipped + (end - first)]);
                 }
             }
@@ -385,13 +427,22 @@ impl Edit {
 impl Disk {
     /// The total size of all files. A removed file frees its bytes.
     pub(super) fn used_bytes(&self) -> u64 {
-        self.folder.live.iter().filter_map(|(_, id)| self.files[id.at()].as_deref()).map(|file| file.len).sum()
+        self.folder
+            .live
+            .iter()
+            .filter_map(|(_, id)| self.files[id.at()].as_deref())
+            .map(|file| file.len)
+            .sum()
     }
 
     /// Checks that the device has room for a file of this length.
     pub(super) fn check_room(&self, file: &super::FileName, len: u64) -> Result<(), DiskError> {
         let Some(capacity) = self.capacity_bytes else { return Ok(()) };
         let grows = len.saturating_sub(self.file(file)?.len);
-        if grows > 0 && self.used_bytes().saturating_add(grows) > capacity { Err(DiskError::NoSpace) } else { Ok(()) }
+        if grows > 0 && self.used_bytes().saturating_add(grows) > capacity {
+            Err(DiskError::NoSpace)
+        } else {
+            Ok(())
+        }
     }
 }

@@ -1,8 +1,9 @@
 //! The dependencies between disk operations, for a device that reorders them.
 //!
-//! Only independent operations may change places, for example reads, and writes to different places. A sync waits for all
-//! earlier operations on the data that it makes durable. An operation on a file waits for earlier folder operations on
-//! its name. A write after a sync need not wait: if it completes first, the sync makes it durable, too.
+//! Only independent operations may change places, for example reads, and writes to different
+//! places. A sync waits for all earlier operations on the data that it makes durable. An operation
+//! on a file waits for earlier folder operations on its name. A write after a sync need not wait:
+//! if it completes first, the sync makes it durable, too.
 
 use squall_raft::process::{DiskOp, FileName};
 
@@ -12,7 +13,11 @@ pub(super) fn depends(later: &DiskOp, earlier: &DiskOp) -> bool {
     if one.folder && two.folder || one.all || two.all {
         return true;
     }
-    let shared = one.files.iter().flatten().any(|file| two.files.iter().flatten().any(|other| file == other));
+    let shared = one
+        .files
+        .iter()
+        .flatten()
+        .any(|file| two.files.iter().flatten().any(|other| file == other));
     if !shared {
         return false;
     }
@@ -40,20 +45,31 @@ impl<'a> Use<'a> {
     fn of(op: &'a DiskOp) -> Self {
         let end = |offset: u64, len: u64| offset.saturating_add(len);
         match op {
-            DiskOp::Write { file, offset, bytes } => {
-                Self { files: [Some(file), None], range: Some((*offset, end(*offset, bytes.len() as u64))), ..Self::default() }
+            DiskOp::Write { file, offset, bytes } => Self {
+                files: [Some(file), None],
+                range: Some((*offset, end(*offset, bytes.len() as u64))),
+                ..Self::default()
+            },
+            DiskOp::Read { file, offset, len } => Self {
+                files: [Some(file), None],
+                range: Some((*offset, end(*offset, *len))),
+                is_read: true,
+                ..Self::default()
+            },
+            DiskOp::Sync { file } => {
+                Self { files: [Some(file), None], is_sync: true, ..Self::default() }
             }
-            DiskOp::Read { file, offset, len } => {
-                Self { files: [Some(file), None], range: Some((*offset, end(*offset, *len))), is_read: true, ..Self::default() }
-            }
-            DiskOp::Sync { file } => Self { files: [Some(file), None], is_sync: true, ..Self::default() },
-            DiskOp::WriteSync { file, .. } | DiskOp::Allocate { file, .. } | DiskOp::Truncate { file, .. } => {
+            DiskOp::WriteSync { file, .. }
+            | DiskOp::Allocate { file, .. }
+            | DiskOp::Truncate { file, .. } => {
                 Self { files: [Some(file), None], ..Self::default() }
             }
             DiskOp::Create { file } | DiskOp::Remove { file } => {
                 Self { files: [Some(file), None], folder: true, ..Self::default() }
             }
-            DiskOp::Rename { from, to } => Self { files: [Some(from), Some(to)], folder: true, ..Self::default() },
+            DiskOp::Rename { from, to } => {
+                Self { files: [Some(from), Some(to)], folder: true, ..Self::default() }
+            }
             DiskOp::SyncDir => Self { folder: true, ..Self::default() },
             DiskOp::List => Self { all: true, ..Self::default() },
         }
@@ -88,7 +104,11 @@ mod tests {
             (read("a", 0), read("a", 5), false),
             (read("a", 0), write("a", 5), true),
             (read("a", 0), write("a", 10), false),
-            (DiskOp::WriteSync { file: "a".into(), offset: 0, bytes: "x".into() }, write("a", 90), true),
+            (
+                DiskOp::WriteSync { file: "a".into(), offset: 0, bytes: "x".into() },
+                write("a", 90),
+                true,
+            ),
             (write("a", 0), DiskOp::Create { file: "a".into() }, true),
             (write("b", 0), DiskOp::Create { file: "a".into() }, false),
             (DiskOp::SyncDir, DiskOp::Create { file: "a".into() }, true),

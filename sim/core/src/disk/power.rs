@@ -1,15 +1,17 @@
 //! Power loss: the choice of unsynced writes and folder changes that reach the medium.
 //!
-//! A page cache is written back in any order, in sectors of 512 bytes. A file system may persist folder changes in any
-//! order as well. Each unsynced change is therefore kept or lost by its own draw. A write may be kept in only some of its
-//! sectors. A sector may hold garbage if the power failed while it was written. Garbage reaches to the sector's end, because
-//! the device writes it whole. A write may end at any byte, even inside a record. The share of kept changes is drawn per power
-//! loss, because "nothing survived" and "all but the last write survived" find different bugs. Bytes outside all unsynced writes
-//! never change.
+//! A page cache is written back in any order, in sectors of 512 bytes. A file system may persist
+//! folder changes in any order as well. Each unsynced change is therefore kept or lost by its own
+//! draw. A write may be kept in only some of its sectors. A sector may hold garbage if the power
+//! failed while it was written. Garbage reaches to the sector's end, because the device writes it
+//! whole. A write may end at any byte, even inside a record. The share of kept changes is drawn per
+//! power loss, because "nothing survived" and "all but the last write survived" find different
+//! bugs. Bytes outside all unsynced writes never change.
 //!
-//! If a device lied, promised data may be missing on the medium, and a power loss would remove it without a trace. No log can
-//! distinguish this from a write that never happened, so the *atlas* forbids it. Such data is kept and counted as spared, unless its
-//! fault is outside the atlas. Data that a failed sync marked clean was never promised, and is always lost.
+//! If a device lied, promised data may be missing on the medium, and a power loss would remove it
+//! without a trace. No log can distinguish this from a write that never happened, so the *atlas*
+//! forbids it. Such data is kept and counted as spared, unless its fault is outside the atlas. Data
+//! that a failed sync marked clean was never promised, and is always lost.
 //!
 //! Not here: the fate of operations in flight (`device`).
 
@@ -42,7 +44,8 @@ pub enum WriteFate {
         kept: u64,
         /// The number of touched sectors.
         of: u64,
-        /// The number of sectors with neither old nor new data: the power failed while they were written.
+        /// The number of sectors with neither old nor new data: the power failed while they were
+        /// written.
         garbage: u64,
     },
     /// Only its beginning was written.
@@ -61,7 +64,8 @@ pub struct PowerLoss {
     pub changes: Vec<(Stamp, bool)>,
     /// The number of unsynced bytes that were lost.
     pub lost_bytes: u64,
-    /// The number of promised changes that were missing on the medium and were added, because the atlas forbids their loss.
+    /// The number of promised changes that were missing on the medium and were added, because the
+    /// atlas forbids their loss.
     pub spared: u64,
     /// The number of promised changes that were lost.
     pub broken: u64,
@@ -77,13 +81,18 @@ impl PowerLoss {
     /// The number of unsynced writes that are only partly on the medium.
     #[must_use]
     pub fn writes_torn(&self) -> usize {
-        self.writes.iter().filter(|(_, fate)| matches!(fate, WriteFate::Sectors { .. } | WriteFate::Cut { .. })).count()
+        self.writes
+            .iter()
+            .filter(|(_, fate)| matches!(fate, WriteFate::Sectors { .. } | WriteFate::Cut { .. }))
+            .count()
     }
 
     /// The number of sectors that hold garbage.
     #[must_use]
     pub fn garbage_sectors(&self) -> u64 {
-        let of = |fate: &WriteFate| if let WriteFate::Sectors { garbage, .. } = fate { *garbage } else { 0 };
+        let of = |fate: &WriteFate| {
+            if let WriteFate::Sectors { garbage, .. } = fate { *garbage } else { 0 }
+        };
         self.writes.iter().map(|(_, fate)| of(fate)).sum()
     }
 }
@@ -96,14 +105,23 @@ struct Failing<'a> {
     /// Lost promises of the current file.
     broken: u64,
     tree: Option<FileSystem>,
-    /// Set if the current file has lost a change of its length. An ordered file system then loses all later changes.
+    /// Set if the current file has lost a change of its length. An ordered file system then loses
+    /// all later changes.
     has_gap: bool,
 }
 
 impl Disk {
     pub(super) fn lose_power(&mut self, style: u64, draw: &Draw<'_>) -> PowerLoss {
-        let kept_ppm = usize::try_from(below(style, KEPT_PPM.len() as u64)).map_or(0, |at| KEPT_PPM[at]);
-        let mut failing = Failing { kept_ppm, draw, loss: PowerLoss::default(), broken: 0, tree: self.tree, has_gap: false };
+        let kept_ppm =
+            usize::try_from(below(style, KEPT_PPM.len() as u64)).map_or(0, |at| KEPT_PPM[at]);
+        let mut failing = Failing {
+            kept_ppm,
+            draw,
+            loss: PowerLoss::default(),
+            broken: 0,
+            tree: self.tree,
+            has_gap: false,
+        };
         failing.folder(&mut self.folder);
         for file in self.files.iter_mut().flatten().map(Arc::make_mut) {
             failing.file(file);
@@ -118,9 +136,11 @@ impl Failing<'_> {
         let mut lost = Vec::new();
         for pending in std::mem::take(&mut folder.changes) {
             // In a tree, a change depends on the earlier ones of its names, or in a journal on all.
-            let depends_on = |earlier| self.tree == Some(FileSystem::Journaled) || pending.what.touches(earlier);
+            let depends_on =
+                |earlier| self.tree == Some(FileSystem::Journaled) || pending.what.touches(earlier);
             let may_survive = pending.hold != Hold::Forgotten && !lost.iter().any(depends_on);
-            let kept = pending.on_media || may_survive && (self.is_spared(&pending) || self.is_kept(&pending));
+            let kept = pending.on_media
+                || may_survive && (self.is_spared(&pending) || self.is_kept(&pending));
             if kept {
                 folder.media.apply(&pending.what);
             }
@@ -155,13 +175,19 @@ impl Failing<'_> {
     fn file(&mut self, file: &mut File) {
         let edits = std::mem::take(&mut file.edits);
         self.has_gap = false;
-        // The loss of a misdirected write shows only if data is after it, so the other edits are settled first.
-        let (astray, others): (Vec<_>, Vec<_>) = edits.into_iter().partition(|edit| matches!(edit.hold, Hold::Astray { .. }));
-        let (synced_end, torn_before) = (if astray.is_empty() { 0 } else { file.media.data_len() }, self.loss.writes_torn());
-        // A lying device keeps accepted writes in its own cache and writes them to the medium in order. A drawn prefix of
-        // them survives. The rest leaves no trace.
-        let lies: Vec<Stamp> = others.iter().filter(|edit| edit.is_broken_lie()).map(|edit| edit.stamp).collect();
-        let mut kept = lies.first().map_or(0, |first| below((self.draw)(*first, 0, Field::LiesKept), lies.len() as u64));
+        // The loss of a misdirected write shows only if data is after it, so the other edits are
+        // settled first.
+        let (astray, others): (Vec<_>, Vec<_>) =
+            edits.into_iter().partition(|edit| matches!(edit.hold, Hold::Astray { .. }));
+        let (synced_end, torn_before) =
+            (if astray.is_empty() { 0 } else { file.media.data_len() }, self.loss.writes_torn());
+        // A lying device keeps accepted writes in its own cache and writes them to the medium in
+        // order. A drawn prefix of them survives. The rest leaves no trace.
+        let lies: Vec<Stamp> =
+            others.iter().filter(|edit| edit.is_broken_lie()).map(|edit| edit.stamp).collect();
+        let mut kept = lies
+            .first()
+            .map_or(0, |first| below((self.draw)(*first, 0, Field::LiesKept), lies.len() as u64));
         for edit in others {
             if edit.is_broken_lie() && kept == 0 {
                 self.lose(file, &edit);
@@ -170,7 +196,8 @@ impl Failing<'_> {
                 self.edit(file, &edit);
             }
         }
-        // Data that a torn write has left proves nothing, because it may be the rest of the misdirected one.
+        // Data that a torn write has left proves nothing, because it may be the rest of the
+        // misdirected one.
         let whole_end = if self.loss.writes_torn() > torn_before { synced_end } else { u64::MAX };
         for edit in astray {
             self.astray(file, &edit, whole_end);
@@ -183,7 +210,8 @@ impl Failing<'_> {
         file.agree();
     }
 
-    /// Records a lost promise. It counts only if the images differ in the end, because a later edit may cover it.
+    /// Records a lost promise. It counts only if the images differ in the end, because a later edit
+    /// may cover it.
     fn lose(&mut self, file: &mut File, edit: &Pending<Edit>) {
         file.scarred = true;
         self.broken += 1;
@@ -213,8 +241,9 @@ impl Failing<'_> {
         self.loss.writes.push((edit.stamp, fate));
     }
 
-    /// Settles a misdirected write, which is missing at its proper place. A log notices this only if data is after that place.
-    /// Otherwise the log seems to end there. Only data before `whole_end` counts.
+    /// Settles a misdirected write, which is missing at its proper place. A log notices this only
+    /// if data is after that place. Otherwise the log seems to end there. Only data before
+    /// `whole_end` counts.
     fn astray(&mut self, file: &mut File, edit: &Pending<Edit>, whole_end: u64) {
         let Edit::Write { offset, bytes } = &edit.what else { return };
         let Hold::Astray { outside_atlas } = edit.hold else { return };
@@ -233,10 +262,14 @@ impl Failing<'_> {
         self.loss.writes.push((edit.stamp, if spared { WriteFate::Kept } else { WriteFate::Lost }));
     }
 
-    /// Writes the surviving part of an edit to the medium. Surviving data counts as promised from now on.
+    /// Writes the surviving part of an edit to the medium. Surviving data counts as promised from
+    /// now on.
     fn draw_fate(&mut self, file: &mut File, edit: &Pending<Edit>) -> WriteFate {
         let is_ordered = self.tree.is_some_and(FileSystem::is_ordered);
-        let resizes = !matches!(&edit.what, Edit::Write { offset, bytes } if offset + bytes.len() as u64 <= file.media.len());
+        let resizes = !matches!(
+            &edit.what,
+            Edit::Write { offset, bytes } if offset + bytes.len() as u64 <= file.media.len()
+        );
         let (has_gap, kept) = (self.has_gap, !self.has_gap && self.is_kept(edit));
         self.has_gap |= is_ordered && resizes && !kept;
         let draw = |stamp, sector, field| match (field, (self.draw)(stamp, sector, field)) {
@@ -279,7 +312,9 @@ impl Pending<Edit> {
         };
         let cut = draw(self.stamp, 0, Field::CutAt);
         match cut & 3 {
-            TORN_IN_SECTORS => write_sectors(image, *offset, bytes, |sector, field| draw(self.stamp, sector, field)),
+            TORN_IN_SECTORS => write_sectors(image, *offset, bytes, |sector, field| {
+                draw(self.stamp, sector, field)
+            }),
             3 => {
                 let kept = below(cut, bytes.len() as u64);
                 image.write(*offset, &bytes[..usize::try_from(kept).unwrap_or(0)]);
@@ -292,7 +327,12 @@ impl Pending<Edit> {
 }
 
 /// Writes only the sectors of `bytes` that are kept. On average every eighth of them holds garbage.
-fn write_sectors(medium: &mut Content, offset: u64, bytes: &[u8], draw: impl Fn(u64, Field) -> u64) -> (WriteFate, u64) {
+fn write_sectors(
+    medium: &mut Content,
+    offset: u64,
+    bytes: &[u8],
+    draw: impl Fn(u64, Field) -> u64,
+) -> (WriteFate, u64) {
     let (mut kept, mut of, mut garbage, mut lost_bytes) = (0, 0, 0, 0);
     let (mut position, mut rest) = (offset, bytes);
     while !rest.is_empty() {
@@ -325,7 +365,8 @@ fn write_sectors(medium: &mut Content, offset: u64, bytes: &[u8], draw: impl Fn(
 }
 
 fn noisy(key: u64, len: usize) -> Vec<u8> {
-    let words = (0..len.div_ceil(8)).flat_map(|at| mix(key, at as u64, 0, 0, Field::Garbage as u64).to_le_bytes());
+    let words = (0..len.div_ceil(8))
+        .flat_map(|at| mix(key, at as u64, 0, 0, Field::Garbage as u64).to_le_bytes());
     words.take(len).collect()
 }
 
@@ -352,14 +393,22 @@ mod tests {
         Some(bytes)
     }
 
-    /// Loses the power after an unsynced write of `len` bytes over synced data. Returns the promised bytes and the
-    /// write's fate.
+    /// Loses the power after an unsynced write of `len` bytes over synced data. Returns the
+    /// promised bytes and the write's fate.
     fn torn(offset: u64, len: usize, seed: u64) -> (Vec<u8>, WriteFate) {
         let mut disk = Disk::default();
         let file = FileName::from("log");
-        let write = |offset, byte, len| DiskOp::Write { file: file.clone(), offset, bytes: Bytes::from(vec![byte; len]) };
-        let synced =
-            [DiskOp::Create { file: file.clone() }, write(0, 1, 2000), DiskOp::Sync { file: file.clone() }, DiskOp::SyncDir];
+        let write = |offset, byte, len| DiskOp::Write {
+            file: file.clone(),
+            offset,
+            bytes: Bytes::from(vec![byte; len]),
+        };
+        let synced = [
+            DiskOp::Create { file: file.clone() },
+            write(0, 1, 2000),
+            DiskOp::Sync { file: file.clone() },
+            DiskOp::SyncDir,
+        ];
         for (op, ordinal) in synced.iter().chain([&write(offset, 2, len)]).zip(0..) {
             disk.execute(op, Stamp { boot: 1, ordinal }).expect("a legal operation");
         }
@@ -376,13 +425,19 @@ mod tests {
             let kind = match fate {
                 WriteFate::Kept => ("kept", written == 1800),
                 WriteFate::Lost => ("lost", written == 0 && bytes.len() == 2000),
-                WriteFate::Sectors { kept, of, garbage: 0 } => ("sectors", of == 4 && kept < of && (1..1800).contains(&written)),
-                WriteFate::Sectors { kept, of, garbage } => {
-                    ("garbage", of == 4 && kept + garbage <= of && bytes.iter().any(|byte| *byte > 2))
+                WriteFate::Sectors { kept, of, garbage: 0 } => {
+                    ("sectors", of == 4 && kept < of && (1..1800).contains(&written))
                 }
-                WriteFate::Cut { kept } => {
-                    ("cut", kept == written && bytes[700..].iter().take_while(|byte| **byte == 2).count() as u64 == kept)
-                }
+                WriteFate::Sectors { kept, of, garbage } => (
+                    "garbage",
+                    of == 4 && kept + garbage <= of && bytes.iter().any(|byte| *byte > 2),
+                ),
+                WriteFate::Cut { kept } => (
+                    "cut",
+                    kept == written
+                        && bytes[700..].iter().take_while(|byte| **byte == 2).count() as u64
+                            == kept,
+                ),
             };
             assert!(kind.1, "{fate:?}: {written} bytes of {}", bytes.len());
             fates.insert(kind.0);
@@ -395,17 +450,22 @@ mod tests {
     fn garbage_reaches_to_the_end_of_its_sector() {
         for seed in 0..400 {
             let (bytes, fate) = torn(0, 300, seed);
-            assert!(!matches!(fate, WriteFate::Sectors { garbage: 1.., .. }), "{fate:?}: more follows in the sector");
+            assert!(
+                !matches!(fate, WriteFate::Sectors { garbage: 1.., .. }),
+                "{fate:?}: more follows in the sector"
+            );
             assert!(bytes[300..].iter().all(|byte| *byte == 1));
         }
     }
 
     #[test]
     fn unsynced_names_come_and_go_and_synced_ones_stay() {
-        let (mut created, mut renamed, mut removed) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
+        let (mut created, mut renamed, mut removed) =
+            (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
         for seed in 0..200 {
             let mut disk = Disk::default();
-            let [kept, old, gone, new, fresh] = ["kept", "old", "gone", "new", "fresh"].map(FileName::from);
+            let [kept, old, gone, new, fresh] =
+                ["kept", "old", "gone", "new", "fresh"].map(FileName::from);
             let create = |file: &FileName| DiskOp::Create { file: file.clone() };
             let ops = [
                 create(&kept),
@@ -426,11 +486,14 @@ mod tests {
             created.insert(there("fresh"));
             renamed.insert(there("new"));
             removed.insert(!there("gone"));
-            let names: Vec<FileName> = disk.promised_files().map(|(name, _)| name.clone()).collect();
+            let names: Vec<FileName> =
+                disk.promised_files().map(|(name, _)| name.clone()).collect();
             assert_eq!(
                 names
                     .iter()
-                    .filter(|name| disk.execute(&DiskOp::Sync { file: (*name).clone() }, Stamp::default()).is_ok())
+                    .filter(|name| disk
+                        .execute(&DiskOp::Sync { file: (*name).clone() }, Stamp::default())
+                        .is_ok())
                     .count(),
                 names.len()
             );
@@ -443,10 +506,13 @@ mod tests {
         #![proptest_config(squall_effort::cases(256))]
 
         #[test]
-        fn bytes_that_no_unsynced_write_touches_survive(offset in 0..2500u64, len in 1..2000usize, seed in any::<u64>()) {
+        fn bytes_that_no_unsynced_write_touches_survive(
+            offset in 0..2500u64, len in 1..2000usize, seed in any::<u64>()
+        ) {
             let (bytes, fate) = torn(offset, len, seed);
             let fate_is_noisy = matches!(fate, WriteFate::Sectors { garbage: 1.., .. });
-            let touched = usize::try_from(offset).expect("small")..usize::try_from(offset).expect("small") + len;
+            let touched = usize::try_from(offset)
+                .expect("small")..usize::try_from(offset).expect("small") + len;
             prop_assert!(bytes.len() >= 2000);
             for (at, byte) in bytes.iter().enumerate() {
                 match (at < 2000, touched.contains(&at)) {

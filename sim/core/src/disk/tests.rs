@@ -1,4 +1,5 @@
-//! The device under faults, operation by operation: its promised data, its medium, and the differences that are allowed.
+//! The device under faults, operation by operation: its promised data, its medium, and the
+//! differences that are allowed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -86,7 +87,8 @@ fn so_many_operations_of_a_kind_fail_and_no_more() {
     assert!(device.relieve(7) && !device.relieve(7));
 }
 
-/// As on Linux: after a failed sync the next one returns Ok without writing anything, in every process.
+/// As on Linux: after a failed sync the next one returns Ok without writing anything, in every
+/// process.
 #[test]
 fn a_sync_that_failed_forgets_and_no_later_one_makes_good_for_it() {
     let (mut shows_new, mut shows_old, mut lost) = (0, 0, 0);
@@ -95,7 +97,10 @@ fn a_sync_that_failed_forgets_and_no_later_one_makes_good_for_it() {
         device.inflict(7, errors(SYNC, Some(1)));
         ok(&mut device, write(0, 1, 500));
         assert_eq!(carry_out(&mut device, sync()).result, Err(DiskError::Io));
-        assert!(device.disk().promised(&name()).is_some_and(super::Content::is_empty), "nobody was promised anything");
+        assert!(
+            device.disk().promised(&name()).is_some_and(super::Content::is_empty),
+            "nobody was promised anything"
+        );
         if seed % 2 == 0 {
             device.begin_boot(2); // on the same page cache
         }
@@ -108,7 +113,9 @@ fn a_sync_that_failed_forgets_and_no_later_one_makes_good_for_it() {
         ok(&mut device, sync());
         ok(&mut device, write_sync(1_000, 2, 10));
         let promised = promised(device.disk())[&name()].clone();
-        assert!(promised[..500].iter().all(|byte| *byte == promised[0]) && promised[1_000..] == [2; 10]);
+        assert!(
+            promised[..500].iter().all(|byte| *byte == promised[0]) && promised[1_000..] == [2; 10]
+        );
         assert!(device.disk().is_intact());
         assert_eq!(device.lose_power().broken, 0, "nobody was promised what is gone");
         let left = read(&mut device);
@@ -128,7 +135,10 @@ fn a_sync_that_failed_may_leave_any_sectors_of_one_write() {
         assert_eq!(carry_out(&mut device, write_sync(500, 1, 600)).result, Err(DiskError::Io));
         device.lose_power();
         let bytes = read(&mut device);
-        assert_eq!((bytes[499], bytes[1_100], bytes[500], bytes[512]), (9, 9, bytes[511], bytes[1_023]));
+        assert_eq!(
+            (bytes[499], bytes[1_100], bytes[500], bytes[512]),
+            (9, 9, bytes[511], bytes[1_023])
+        );
         left.insert([bytes[500], bytes[512], bytes[1_024]]);
     }
     assert_eq!(left.len(), 8, "{left:?}");
@@ -151,7 +161,8 @@ fn what_is_written_again_after_a_sync_that_failed_is_durable() {
     }
 }
 
-/// A failed sync forgets names as it forgets bytes. Only a new change that gives the name again makes it durable.
+/// A failed sync forgets names as it forgets bytes. Only a new change that gives the name again
+/// makes it durable.
 #[test]
 fn a_name_that_a_sync_forgot_is_gone_unless_it_is_given_again() {
     let (mut gone, other) = (0, || FileName::from("other"));
@@ -178,7 +189,8 @@ fn a_name_that_a_sync_forgot_is_gone_unless_it_is_given_again() {
     assert!((10..50).contains(&gone), "{gone}");
 }
 
-/// A failed sync forgot the first of three overlapping writes. The page cache must still show the last one on top.
+/// A failed sync forgot the first of three overlapping writes. The page cache must still show the
+/// last one on top.
 #[test]
 fn what_lies_over_something_forgotten_is_seen_in_the_order_in_which_it_was_written() {
     for seed in 0..32 {
@@ -202,17 +214,31 @@ fn the_atlas_keeps_what_a_liar_promised_and_only_that() {
             let mut device = with_file(seed);
             device.inflict(7, DiskFault::Lying { outside_atlas });
             for n in 0..5 {
-                assert_eq!(carry_out(&mut device, write_sync(n * 512, 1, 512)).touch, Some(DiskAnomaly::Lied));
+                assert_eq!(
+                    carry_out(&mut device, write_sync(n * 512, 1, 512)).touch,
+                    Some(DiskAnomaly::Lied)
+                );
             }
-            assert_eq!(device.disk().media(&name()).map(super::Content::len), Some(0), "nothing is durable");
-            assert_eq!(device.disk().promised(&name()).map(super::Content::len), Some(5 * 512), "and all is promised");
+            assert_eq!(
+                device.disk().media(&name()).map(super::Content::len),
+                Some(0),
+                "nothing is durable"
+            );
+            assert_eq!(
+                device.disk().promised(&name()).map(super::Content::len),
+                Some(5 * 512),
+                "and all is promised"
+            );
             assert!(device.disk().is_intact(), "whoever reads finds it");
             let loss = device.lose_power();
             assert_eq!(loss.spared > 0, !outside_atlas);
             broken += usize::from(loss.broken > 0);
             assert_eq!(device.disk().is_intact(), loss.broken == 0);
             let left = read(&mut device);
-            assert!(left.iter().all(|byte| *byte == 1) && left.len().is_multiple_of(512), "a beginning is left, without a trace");
+            assert!(
+                left.iter().all(|byte| *byte == 1) && left.len().is_multiple_of(512),
+                "a beginning is left, without a trace"
+            );
         }
         assert_eq!(broken, if outside_atlas { 40 } else { 0 });
     }
@@ -240,10 +266,16 @@ fn a_full_device_refuses_what_grows_and_takes_what_fits() {
     ok(&mut device, write_sync(1_000, 1, 100));
     let Completed { result, touch, .. } = carry_out(&mut device, write_sync(1_100, 1, 1));
     assert_eq!((result, touch), (Err(DiskError::NoSpace), Some(DiskAnomaly::NoRoom)));
-    assert_eq!(carry_out(&mut device, DiskOp::Allocate { file: name(), len: 5_000 }).result, Err(DiskError::NoSpace));
+    assert_eq!(
+        carry_out(&mut device, DiskOp::Allocate { file: name(), len: 5_000 }).result,
+        Err(DiskError::NoSpace)
+    );
     ok(&mut device, DiskOp::Create { file: "other".into() });
     ok(&mut device, DiskOp::Truncate { file: name(), len: 500 });
-    ok(&mut device, DiskOp::WriteSync { file: "other".into(), offset: 0, bytes: vec![1; 600].into() });
+    ok(
+        &mut device,
+        DiskOp::WriteSync { file: "other".into(), offset: 0, bytes: vec![1; 600].into() },
+    );
     device.relieve(7);
     ok(&mut device, write_sync(1_100, 1, 100_000));
 }
@@ -267,10 +299,17 @@ fn rot_flips_bits_that_stay_promised_and_spares_the_end_of_a_log() {
     let rot = DiskFault::Rot { key: 3, bits: 12, within_ppm: (0, 900_000), outside_atlas: false };
     assert_eq!(device.inflict(7, rot), FaultOutcome::Rotted { flipped: 12, spared: 0 });
     assert!(!device.disk().is_intact());
-    assert!(promised(device.disk())[&name()].iter().all(|byte| *byte == 255), "what was promised is remembered");
+    assert!(
+        promised(device.disk())[&name()].iter().all(|byte| *byte == 255),
+        "what was promised is remembered"
+    );
     let zeros: u32 = read(&mut device).iter().map(|byte| byte.count_zeros()).sum();
-    assert!((1..=12).contains(&zeros) && zeros.is_multiple_of(2), "{zeros}: two may hit the same bit");
-    let last = DiskFault::Rot { key: 3, bits: 9, within_ppm: (980_000, 1_000_000), outside_atlas: false };
+    assert!(
+        (1..=12).contains(&zeros) && zeros.is_multiple_of(2),
+        "{zeros}: two may hit the same bit"
+    );
+    let last =
+        DiskFault::Rot { key: 3, bits: 9, within_ppm: (980_000, 1_000_000), outside_atlas: false };
     assert_eq!(
         device.inflict(8, last),
         FaultOutcome::Rotted { flipped: 1, spared: 8 },
@@ -286,7 +325,10 @@ fn what_goes_astray_lies_elsewhere_and_is_missed_when_the_power_fails() {
             ok(&mut device, write_sync(n * 512, 1, 512));
         }
         device.inflict(7, DiskFault::Misdirect { reads: 0, writes: 1, outside_atlas: false });
-        assert_eq!(carry_out(&mut device, write_sync(20 * 512, 2, 512)).touch, Some(DiskAnomaly::WroteAstray));
+        assert_eq!(
+            carry_out(&mut device, write_sync(20 * 512, 2, 512)).touch,
+            Some(DiskAnomaly::WroteAstray)
+        );
         assert_eq!(read(&mut device)[20 * 512], 2, "the page cache shows it");
         assert!(!device.disk().is_intact(), "what it has overwritten shows");
         let mut early = device.clone();
@@ -328,7 +370,10 @@ fn a_wiped_disk_is_empty_and_remembers_what_it_promised() {
     assert_eq!(ok(&mut device, DiskOp::List), DiskReply::Files(Vec::new()));
     ok(&mut device, DiskOp::Create { file: "fresh".into() });
     ok(&mut device, DiskOp::SyncDir);
-    assert_eq!(promised(device.disk()).keys().map(|name| name.0.to_string()).collect::<Vec<_>>(), ["fresh", "log"]);
+    assert_eq!(
+        promised(device.disk()).keys().map(|name| name.0.to_string()).collect::<Vec<_>>(),
+        ["fresh", "log"]
+    );
     assert!(!device.disk().is_intact());
 }
 
@@ -344,10 +389,13 @@ fn a_device_that_reorders_completes_a_sync_behind_what_it_makes_durable() {
         }
         device.issue(at(4), sync());
         device.issue(at(5), write(5_000, 2, 10));
-        let order: Vec<u64> = std::iter::from_fn(|| device.complete()).map(|done| done.issued.op.seq).collect();
+        let order: Vec<u64> =
+            std::iter::from_fn(|| device.complete()).map(|done| done.issued.op.seq).collect();
         let position = |seq: u64| order.iter().position(|other| *other == seq).expect("it is done");
         assert!((0..4).all(|n| position(n) < position(4)), "{order:?}");
-        assert!(device.disk().promised(&name()).is_some_and(|content| content.len() >= 3 * 600 + 512));
+        assert!(
+            device.disk().promised(&name()).is_some_and(|content| content.len() >= 3 * 600 + 512)
+        );
         orders.insert(order);
     }
     assert!(orders.len() > 20, "{}", orders.len());
@@ -360,7 +408,10 @@ fn the_second_of_two_operations_may_overtake() {
         device.inflict(7, DiskFault::Reorder);
         assert!(device.issue(OpId::default(), write(0, 1, 10)));
         let is_in_progress = device.issue(OpId::default(), write(600, 1, 10));
-        assert_eq!(device.complete().and_then(|done| done.touch), is_in_progress.then_some(DiskAnomaly::OutOfOrder));
+        assert_eq!(
+            device.complete().and_then(|done| done.touch),
+            is_in_progress.then_some(DiskAnomaly::OutOfOrder)
+        );
         is_in_progress
     };
     assert!((30..70).contains(&(0..100).filter(overtakes).count()));
@@ -372,8 +423,10 @@ fn op() -> impl Strategy<Value = DiskOp> {
     let offset = || 0..3_000_u64;
     prop_oneof![
         2 => file().prop_map(|file| DiskOp::Create { file }),
-        6 => (file(), offset(), bytes.clone()).prop_map(|(file, offset, bytes)| DiskOp::Write { file, offset, bytes }),
-        6 => (file(), offset(), bytes).prop_map(|(file, offset, bytes)| DiskOp::WriteSync { file, offset, bytes }),
+        6 => (file(), offset(), bytes.clone())
+            .prop_map(|(file, offset, bytes)| DiskOp::Write { file, offset, bytes }),
+        6 => (file(), offset(), bytes)
+            .prop_map(|(file, offset, bytes)| DiskOp::WriteSync { file, offset, bytes }),
         2 => (file(), offset()).prop_map(|(file, len)| DiskOp::Truncate { file, len }),
         4 => file().prop_map(|file| DiskOp::Sync { file }),
         2 => Just(DiskOp::SyncDir),
@@ -391,8 +444,8 @@ enum Act {
 }
 
 fn act() -> impl Strategy<Value = Act> {
-    let kinds =
-        (any::<bool>(), any::<bool>(), any::<bool>()).prop_map(|(write, sync, meta)| Kinds { write, sync, read: false, meta });
+    let kinds = (any::<bool>(), any::<bool>(), any::<bool>())
+        .prop_map(|(write, sync, meta)| Kinds { write, sync, read: false, meta });
     prop_oneof![
         12 => op().prop_map(Act::Do),
         1 => (kinds, 1..3_u64).prop_map(|(on, times)| Act::Begin(errors(on, Some(times)))),
@@ -406,7 +459,9 @@ fn act() -> impl Strategy<Value = Act> {
 /// The names and contents that a process sees.
 fn seen(device: &Device) -> BTreeMap<FileName, Vec<u8>> {
     let mut disk = device.disk().clone();
-    let Ok(DiskReply::Files(files)) = disk.execute(&DiskOp::List, super::Stamp::default()) else { return BTreeMap::new() };
+    let Ok(DiskReply::Files(files)) = disk.execute(&DiskOp::List, super::Stamp::default()) else {
+        return BTreeMap::new();
+    };
     let read = |(file, len): (FileName, u64)| {
         let what = DiskOp::Read { file: file.clone(), offset: 0, len };
         match disk.execute(&what, super::Stamp::default()) {
@@ -420,10 +475,13 @@ fn seen(device: &Device) -> BTreeMap<FileName, Vec<u8>> {
 proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..squall_effort::cases(400) })]
 
-    /// Under errors, lies and full devices, a sync that returns Ok promises everything that the process sees, except
-    /// forgotten data. Apart from syncs, only a power loss changes the promised data. Inside the atlas it removes none.
+    /// Under errors, lies and full devices, a sync that returns Ok promises everything that the
+    /// process sees, except forgotten data. Apart from syncs, only a power loss changes the
+    /// promised data. Inside the atlas it removes none.
     #[test]
-    fn promises_follow_answers_and_are_kept(acts in prop::collection::vec(act(), 1..60), seed: u64) {
+    fn promises_follow_answers_and_are_kept(
+        acts in prop::collection::vec(act(), 1..60), seed: u64
+    ) {
         let mut device = device(seed);
         let (mut id, mut boot) = (0, 1);
         for act in acts {
@@ -435,7 +493,10 @@ proptest! {
                     match (&what, &result) {
                         (DiskOp::SyncDir, Ok(_)) => {
                             if device.disk().unsynced() == 0 {
-                                prop_assert_eq!(after.keys().collect::<Vec<_>>(), sees.keys().collect::<Vec<_>>());
+                                prop_assert_eq!(
+                                    after.keys().collect::<Vec<_>>(),
+                                    sees.keys().collect::<Vec<_>>()
+                                );
                             }
                         }
                         (DiskOp::Sync { file } | DiskOp::WriteSync { file, .. }, Ok(_)) => {
@@ -463,7 +524,9 @@ proptest! {
                 Act::PowerLoss => {
                     let loss = device.lose_power();
                     prop_assert_eq!(loss.broken, 0);
-                    prop_assert_eq!(seen(&device), promised(device.disk()), "what survives is promised");
+                    prop_assert_eq!(
+                        seen(&device), promised(device.disk()), "what survives is promised"
+                    );
                     prop_assert_eq!(device.disk().unsynced(), 0);
                 }
             }

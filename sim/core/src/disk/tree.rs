@@ -18,13 +18,15 @@ use super::{Disk, Stamp};
 /// The promises of a file system about a power loss.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum FileSystem {
-    /// Only the sync of a folder makes its entries durable. Unsynced writes may leave holes and garbage, and a failed sync
-    /// may drop them for good.
+    /// Only the sync of a folder makes its entries durable. Unsynced writes may leave holes and
+    /// garbage, and a failed sync may drop them for good.
     Posix,
-    /// The sync of a new folder also makes its own name durable. Appends survive in their order, and sectors stay whole.
+    /// The sync of a new folder also makes its own name durable. Appends survive in their order,
+    /// and sectors stay whole.
     #[default]
     Ordered,
-    /// As [`Self::Ordered`], but names survive in their order, and each sync makes all of them durable.
+    /// As [`Self::Ordered`], but names survive in their order, and each sync makes all of them
+    /// durable.
     Journaled,
 }
 
@@ -69,12 +71,17 @@ impl<'a> Entry<'a> {
 }
 
 impl Disk {
-    /// A disk with nested folders and these durable files. A path that ends with a slash is an empty folder.
+    /// A disk with nested folders and these durable files. A path that ends with a slash is an
+    /// empty folder.
     ///
     /// # Errors
     /// If a file is too large, or is named twice.
-    pub fn with_tree(file_system: FileSystem, files: &[(String, bytes::Bytes)]) -> Result<Self, DiskError> {
-        let (mut disk, stamp) = (Self { tree: Some(file_system), ..Self::default() }, Stamp::default());
+    pub fn with_tree(
+        file_system: FileSystem,
+        files: &[(String, bytes::Bytes)],
+    ) -> Result<Self, DiskError> {
+        let (mut disk, stamp) =
+            (Self { tree: Some(file_system), ..Self::default() }, Stamp::default());
         for (path, bytes) in files {
             for (end, _) in path.match_indices('/').skip(1) {
                 // An earlier file may have made the folder.
@@ -82,7 +89,14 @@ impl Disk {
             }
             if !path.ends_with('/') {
                 disk.create(&path.as_str().into(), stamp)?;
-                disk.execute(&DiskOp::WriteSync { file: path.as_str().into(), offset: 0, bytes: bytes.clone() }, stamp)?;
+                disk.execute(
+                    &DiskOp::WriteSync {
+                        file: path.as_str().into(),
+                        offset: 0,
+                        bytes: bytes.clone(),
+                    },
+                    stamp,
+                )?;
             }
         }
         disk.folder.sync();
@@ -96,17 +110,29 @@ impl Disk {
     /// Each name with the number and the length of its file. Hard links have the same number.
     #[must_use]
     pub fn inodes(&self) -> Vec<(FileName, usize, u64)> {
-        self.list().into_iter().zip(self.folder.live.iter()).map(|((name, len), (_, id))| (name, id.at(), len)).collect()
+        self.list()
+            .into_iter()
+            .zip(self.folder.live.iter())
+            .map(|((name, len), (_, id))| (name, id.at(), len))
+            .collect()
     }
 
-    /// Carries out the part of an operation that only a tree has. Returns whether that is all of it.
+    /// Carries out the part of an operation that only a tree has. Returns whether that is all of
+    /// it.
     #[cold]
     pub(super) fn execute_in_tree(&mut self, op: &DiskOp, stamp: Stamp) -> Result<bool, DiskError> {
         let is_handle = |name| Entry::of(name).is_none();
         match op {
             DiskOp::Rename { from, to } if is_handle(from) || is_handle(to) => {
-                let link = Change::Link { name: to.clone(), file: self.folder.live.get(from).ok_or(DiskError::NotFound)? };
-                if is_handle(to) { self.folder.live.apply(&link) } else { self.folder.change(stamp, link) }
+                let link = Change::Link {
+                    name: to.clone(),
+                    file: self.folder.live.get(from).ok_or(DiskError::NotFound)?,
+                };
+                if is_handle(to) {
+                    self.folder.live.apply(&link)
+                } else {
+                    self.folder.change(stamp, link)
+                }
             }
             DiskOp::Remove { file: name } if is_handle(name) => {
                 let file = self.folder.live.get(name).ok_or(DiskError::NotFound)?;
@@ -131,13 +157,16 @@ impl Disk {
         let mut new_folder = self.tree.is_some_and(FileSystem::is_ordered).then(|| key.to_owned());
         for change in std::mem::take(&mut self.folder.changes).into_iter().rev() {
             let entries = change.what.names().map(Entry::of);
-            let makes_it = |entry: &Entry<'_>| entry.key.is_some() && entry.key == new_folder.as_deref();
-            let made = entries[0].filter(|entry| matches!(change.what, Change::Link { .. }) && makes_it(entry));
+            let makes_it =
+                |entry: &Entry<'_>| entry.key.is_some() && entry.key == new_folder.as_deref();
+            let made = entries[0]
+                .filter(|entry| matches!(change.what, Change::Link { .. }) && makes_it(entry));
             if let Some(made) = made {
                 new_folder = Some(made.parent.to_owned());
             }
             let is_inside = entries.iter().flatten().any(|entry| entry.parent == key);
-            if is_inside || made.is_some() || synced.iter().any(|later| later.touches(&change.what)) {
+            if is_inside || made.is_some() || synced.iter().any(|later| later.touches(&change.what))
+            {
                 synced.push(change.what);
             } else {
                 left.push(change);
@@ -161,7 +190,11 @@ mod tests {
                 ["create", file] => DiskOp::Create { file: file.into() },
                 ["sync", file] => DiskOp::Sync { file: file.into() },
                 ["rename", from, to] => DiskOp::Rename { from: from.into(), to: to.into() },
-                [_, file, at] => DiskOp::Write { file: file.into(), offset: at.parse().unwrap(), bytes: vec![1; 900].into() },
+                [_, file, at] => DiskOp::Write {
+                    file: file.into(),
+                    offset: at.parse().unwrap(),
+                    bytes: vec![1; 900].into(),
+                },
                 _ => panic!("{step}"),
             };
             disk.execute(&op, Stamp { boot: 1, ordinal }).unwrap();
@@ -171,7 +204,8 @@ mod tests {
 
     #[test]
     fn a_sync_keeps_the_names_that_the_file_system_promises() {
-        let steps = "create /a/, create /a/b/, create /a/x, create /a/y, rename /a/y /a/b/y, rename /a/x open, sync /a/b/.";
+        let steps = "create /a/, create /a/b/, create /a/x, create /a/y, rename /a/y /a/b/y, \
+                     rename /a/x open, sync /a/b/.";
         let kept = |file_system| {
             let mut disk = after(file_system, steps);
             disk.lose_unsynced();
@@ -196,7 +230,8 @@ mod tests {
 
     #[test]
     fn only_posix_leaves_holes_in_appended_data_and_none_doubles_a_renamed_file() {
-        let steps = "create /a, sync /., write /a 0, write /a 900, write /a 1800, rename /a /b, rename /b /c";
+        let steps = "create /a, sync /., write /a 0, write /a 900, write /a 1800, rename /a /b, \
+                     rename /b /c";
         for file_system in [FileSystem::Posix, FileSystem::Ordered] {
             let has_hole = |key: u64| {
                 let mut disk = after(file_system, steps);

@@ -1,4 +1,5 @@
-//! A simulated disk for code that waits for each operation, such as a state machine with files of its own.
+//! A simulated disk for code that waits for each operation, such as a state machine with files of
+//! its own.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -35,7 +36,8 @@ impl Volume {
         Self(Arc::new(Mutex::new(self.content().clone())))
     }
 
-    /// Another folder with the files that a power loss would leave now. The seed draws which unsynced changes are kept, torn or lost.
+    /// Another folder with the files that a power loss would leave now. The seed draws which
+    /// unsynced changes are kept, torn or lost.
     #[must_use]
     pub fn after_power_loss(&self, seed: u64) -> Self {
         let (copy, key) = (self.after_kill(), mix(seed, 0, 0, 0, 0));
@@ -58,23 +60,32 @@ impl Volume {
         disk.capacity_bytes = Some(disk.used_bytes() + free_bytes);
     }
 
-    /// Changes one byte or a run of bytes, from one that is not zero on. Returns `None` if there is none.
+    /// Changes one byte or a run of bytes, from one that is not zero on. Returns `None` if there is
+    /// none.
     #[doc(hidden)]
     pub fn rot(&mut self, draws: &mut Stream) -> Option<()> {
         let Ok(DiskReply::Files(files)) = self.execute(&DiskOp::List) else { return None };
-        let read = |(file, len): (FileName, u64)| match self.execute(&DiskOp::Read { file: file.clone(), offset: 0, len }) {
+        let read = |(file, len): (FileName, u64)| match self.execute(&DiskOp::Read {
+            file: file.clone(),
+            offset: 0,
+            len,
+        }) {
             Ok(DiskReply::Bytes(bytes)) => Some((file, bytes)),
             _ => None,
         };
         let files = Vec::from_iter(files.into_iter().filter_map(read));
-        let mut places =
-            files.iter().flat_map(|(file, bytes)| (0..bytes.len()).filter(|at| bytes[*at] != 0).map(move |at| (file, bytes, at)));
-        let mut below = |count: usize| usize::try_from(draws.below(count.max(1) as u64)).unwrap_or(0);
+        let mut places = files.iter().flat_map(|(file, bytes)| {
+            (0..bytes.len()).filter(|at| bytes[*at] != 0).map(move |at| (file, bytes, at))
+        });
+        let mut below =
+            |count: usize| usize::try_from(draws.below(count.max(1) as u64)).unwrap_or(0);
         let (file, bytes, at) = places.nth(below(places.clone().count()))?;
         let (len, bit) = (1 + below(2) * below(512), 1 << below(8));
         let bytes = bytes[at..].iter().take(len).map(|byte| byte ^ bit).collect();
         self.content().has_rotted = true;
-        self.execute(&DiskOp::WriteSync { file: file.clone(), offset: at as u64, bytes }).ok().map(drop)
+        self.execute(&DiskOp::WriteSync { file: file.clone(), offset: at as u64, bytes })
+            .ok()
+            .map(drop)
     }
 
     /// See [`Excuse::SpoiltVolume`](crate::fault_model::Excuse::SpoiltVolume).

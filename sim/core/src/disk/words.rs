@@ -3,25 +3,44 @@
 use super::{DiskAnomaly, DiskFault, FaultOutcome, SlipKind};
 
 pub(crate) fn fault(fault: &DiskFault, outcome: FaultOutcome) -> String {
-    let flipped = |planned: u64| if let FaultOutcome::Rotted { flipped, .. } = outcome { flipped } else { planned };
+    let flipped = |planned: u64| {
+        if let FaultOutcome::Rotted { flipped, .. } = outcome { flipped } else { planned }
+    };
     let effect = match *fault {
         DiskFault::Errors { on, error, times, .. } => {
-            let kinds = [(on.write, "writes"), (on.sync, "syncs"), (on.read, "reads"), (on.meta, "changes of the folder")];
-            let kinds = Vec::from_iter(kinds.into_iter().filter_map(|(is_hit, name)| is_hit.then_some(name))).join(", ");
-            format!("will fail {} of its {kinds}: {error}", times.map_or("all".to_owned(), |times| times.to_string()))
+            let kinds = [
+                (on.write, "writes"),
+                (on.sync, "syncs"),
+                (on.read, "reads"),
+                (on.meta, "changes of the folder"),
+            ];
+            let kinds = Vec::from_iter(
+                kinds.into_iter().filter_map(|(is_hit, name)| is_hit.then_some(name)),
+            )
+            .join(", ");
+            format!(
+                "will fail {} of its {kinds}: {error}",
+                times.map_or("all".to_owned(), |times| times.to_string())
+            )
         }
         DiskFault::Full { free_bytes } => format!("has only {free_bytes} free bytes"),
         DiskFault::Lying { .. } => "will only pretend to sync".to_owned(),
-        DiskFault::Misdirect { reads, writes, .. } => format!("will misdirect {reads} reads and {writes} writes"),
+        DiskFault::Misdirect { reads, writes, .. } => {
+            format!("will misdirect {reads} reads and {writes} writes")
+        }
         DiskFault::Reorder => "will complete operations in any order".to_owned(),
         DiskFault::Rot { bits, .. } => format!("flips {} of its bits", flipped(bits)),
-        DiskFault::RotIn { bits, segment, .. } => format!("flips {} of the bits of {}", flipped(bits), segment.file_name()),
+        DiskFault::RotIn { bits, segment, .. } => {
+            format!("flips {} of the bits of {}", flipped(bits), segment.file_name())
+        }
         DiskFault::Wipe => "loses all files".to_owned(),
         DiskFault::Replace => "is replaced by an empty one".to_owned(),
         DiskFault::Slip(kind) => slip(kind).to_owned(),
     };
     match outcome {
-        FaultOutcome::Suppressed => format!("is spared a fault that no cluster would survive ({effect})"),
+        FaultOutcome::Suppressed => {
+            format!("is spared a fault that no cluster would survive ({effect})")
+        }
         FaultOutcome::Nothing => format!("is not changed by a fault ({effect})"),
         FaultOutcome::Done | FaultOutcome::Rotted { .. } => effect,
     }

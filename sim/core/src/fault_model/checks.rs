@@ -1,4 +1,5 @@
-//! The excuses for halts, and for the findings of checks. Each function returns whether its excuse holds, and then counts it.
+//! The excuses for halts, and for the findings of checks. Each function returns whether its excuse
+//! holds, and then counts it.
 
 use squall_checkers::recoverability::GaveUp;
 use squall_checkers::violation::{Property, Verdict, Violation};
@@ -10,20 +11,28 @@ use crate::plan::Plan;
 use crate::run::sight::{Sight, position};
 use crate::system::{Context, Hooks, Judging as _, System, SystemKind};
 
-/// Our engine halts at the error itself. Only the syncs that were queued beside it can still complete.
+/// Our engine halts at the error itself. Only the syncs that were queued beside it can still
+/// complete.
 const SYNCS_AFTER_ERROR_MAX: u64 = 32;
 
 /// The drift of clocks for which leases are configured.
 const LEASE_DRIFT_PPM: u32 = 100_000;
 
 /// Judges a node that has ended itself.
-pub(crate) fn halt<S: System>(cx: &Context<'_, S>, hooks: &S::Hooks, kind: SystemKind, gave_up: &GaveUp) -> Verdict {
+pub(crate) fn halt<S: System>(
+    cx: &Context<'_, S>,
+    hooks: &S::Hooks,
+    kind: SystemKind,
+    gave_up: &GaveUp,
+) -> Verdict {
     gave_up.judge()?;
 
-    let (Sight { disks, excuses, .. }, &GaveUp { node, at_ns, ref reason, touched, intact }) = (cx.judge.sight(), gave_up);
+    let (Sight { disks, excuses, .. }, &GaveUp { node, at_ns, ref reason, touched, intact }) =
+        (cx.judge.sight(), gave_up);
     // Other systems may keep an error for as long as they like.
     let is_engine = matches!(kind, SystemKind::BareNodes | SystemKind::Handles);
-    let is_recent = !is_engine || disks.syncs_since_error(node).is_some_and(|syncs| syncs < SYNCS_AFTER_ERROR_MAX);
+    let is_recent = !is_engine
+        || disks.syncs_since_error(node).is_some_and(|syncs| syncs < SYNCS_AFTER_ERROR_MAX);
     let is_excused = excuses.grant(Excuse::HaltAfterDiskFault, touched && is_recent)
         || impostor(cx.judge.sight(), node)
         || excuses.grant(Excuse::HaltAfterDamage, !intact && !hooks.can_repair(cx, NodeId(node)));
@@ -31,9 +40,15 @@ pub(crate) fn halt<S: System>(cx: &Context<'_, S>, hooks: &S::Hooks, kind: Syste
         return Ok(());
     }
 
-    let although =
-        if intact { "its disk has worked since any error" } else { "only payloads are damaged, which its peers can repair" };
-    Err(Violation::new(Property::Recoverability, format!("node {node} gave up at {at_ns} ns ({reason}), although {although}")))
+    let although = if intact {
+        "its disk has worked since any error"
+    } else {
+        "only payloads are damaged, which its peers can repair"
+    };
+    Err(Violation::new(
+        Property::Recoverability,
+        format!("node {node} gave up at {at_ns} ns ({reason}), although {although}"),
+    ))
 }
 
 /// See [`Excuse::DiskError`].
@@ -85,7 +100,8 @@ impl Leases {
     pub fn rate_set(&mut self, now_ns: u64, node: u64, rate_ppm: u32) {
         let Some(from_ns) = self.sound_from_ns.get_mut(position(node)) else { return };
         let drifts = rate_ppm.abs_diff(RATE_PPM_TRUE) > self.drift_ppm;
-        *from_ns = if drifts { u64::MAX } else { now_ns.saturating_add(self.span_ns).min(*from_ns) };
+        *from_ns =
+            if drifts { u64::MAX } else { now_ns.saturating_add(self.span_ns).min(*from_ns) };
     }
 
     /// Notes the jump of a clock.

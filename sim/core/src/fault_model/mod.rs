@@ -1,8 +1,10 @@
-//! The fault model: the faults that a cluster must survive, and each exception to that. `docs/fault-model.md` states it.
+//! The fault model: the faults that a cluster must survive, and each exception to that.
+//! `docs/fault-model.md` states it.
 //!
-//! An exception is an [`Excuse`]. Its cause is in the injected faults and the simulator's records. A check may narrow an excuse by a
-//! look into a node, but no state of a node grants one alone. Where it can, a check asks only when it would fail, so that the counts
-//! show which excuses are needed.
+//! An exception is an [`Excuse`]. Its cause is in the injected faults and the simulator's records.
+//! A check may narrow an excuse by a look into a node, but no state of a node grants one alone.
+//! Where it can, a check asks only when it would fail, so that the counts show which excuses are
+//! needed.
 //!
 //! | module | decides |
 //! | --- | --- |
@@ -12,8 +14,8 @@
 //! | [`outages`] | when a cluster must serve while faults happen |
 //! | [`calm`] | when the times that the manual promises count |
 //!
-//! Not here: conditions that need a system's own types, such as the bytes of a folder or the exit code of a program. That system
-//! passes them to [`Excuses::grant`].
+//! Not here: conditions that need a system's own types, such as the bytes of a folder or the exit
+//! code of a program. That system passes them to [`Excuses::grant`].
 
 pub mod atlas;
 pub mod calm;

@@ -1,7 +1,7 @@
 //! Rare faults of links, of which most tell messages apart by their kind or their size.
 //!
-//! Links without such faults pay for them with one branch per message ([`Link::has_faults`]), and this code is kept away
-//! from theirs. Not here: the weather of links ([`super::LinkWeather`]).
+//! Links without such faults pay for them with one branch per message ([`Link::has_faults`]), and
+//! this code is kept away from theirs. Not here: the weather of links ([`super::LinkWeather`]).
 
 use squall_raft::process::Lane;
 
@@ -18,9 +18,11 @@ const QUEUE_NS_MAX: u64 = 1_000_000_000;
 pub struct LinkFaults {
     /// Other weather for messages of some kinds. There is one entry at most for each kind.
     pub kinds: Vec<KindWeather>,
-    /// The rate at which the link passes payloads, one after the other. Messages without payload do not wait.
+    /// The rate at which the link passes payloads, one after the other. Messages without payload do
+    /// not wait.
     pub bytes_per_second: Option<u64>,
-    /// Messages per million whose bytes are changed on the way. The receiver notices it, and closes the connection.
+    /// Messages per million whose bytes are changed on the way. The receiver notices it, and closes
+    /// the connection.
     pub garble_ppm: u32,
 }
 
@@ -72,7 +74,8 @@ impl Link {
     /// Replaces the faults for messages sent from now on. False if they stay the same.
     pub(crate) fn set_faults(&mut self, faults: LinkFaults) -> bool {
         let free_at_ns = if faults.bytes_per_second.is_some() { self.free_at_ns() } else { 0 };
-        let InForce { faults: old, traps, .. } = self.faults.take().map(|own| *own).unwrap_or_default();
+        let InForce { faults: old, traps, .. } =
+            self.faults.take().map(|own| *own).unwrap_or_default();
         let changed = old != faults;
         if faults != LinkFaults::default() || !traps.is_empty() {
             self.faults = Some(Box::new(InForce { faults, traps, free_at_ns }));
@@ -92,7 +95,8 @@ impl Link {
     fn spring_traps(&mut self, kind: &str) -> Vec<Mishap> {
         let Some(own) = &mut self.faults else { return Vec::new() };
         let springs = |trap: &mut Trap| {
-            let (fits, is_due) = (trap.kind.as_ref().is_none_or(|wanted| wanted == kind), trap.skip == 0);
+            let (fits, is_due) =
+                (trap.kind.as_ref().is_none_or(|wanted| wanted == kind), trap.skip == 0);
             trap.skip = trap.skip.saturating_sub(fits.into());
             fits && is_due
         };
@@ -104,10 +108,11 @@ impl Link {
         self.faults.as_ref().map_or(0, |own| own.free_at_ns)
     }
 
-    /// Like [`Self::send`], on a link with faults. Also returns true if the receiver will refuse the message.
+    /// Like [`Self::send`], on a link with faults. Also returns true if the receiver will refuse
+    /// the message.
     ///
-    /// It makes the same draws as without faults, and only reads them differently. So a message that is lost anyway is also
-    /// lost with a higher rate.
+    /// It makes the same draws as without faults, and only reads them differently. So a message
+    /// that is lost anyway is also lost with a higher rate.
     #[cold]
     #[inline(never)]
     pub(crate) fn send_with_faults(&mut self, now_ns: u64, message: Sent<'_>) -> (Passage, bool) {
@@ -119,12 +124,16 @@ impl Link {
             #[deny(clippy::wildcard_enum_match_arm)]
             match fate {
                 _ if !passage.fate.arrives() => {}
-                Mishap::Lost => (passage.fate.lost, passage.fate.copy_delay_ns, self.last_due_ns) = (true, None, last_due_ns),
+                Mishap::Lost => {
+                    (passage.fate.lost, passage.fate.copy_delay_ns, self.last_due_ns) =
+                        (true, None, last_due_ns)
+                }
                 Mishap::Late(delay) => (passage.fate.delay_ns, leaves_lane) = (delay.low.0, true),
                 Mishap::Twice(delay) => passage.fate.copy_delay_ns = Some(delay.low.0),
                 _ => unreachable!("clippy demands an arm for each variant"),
             }
-            passage.copy_due_ns = passage.fate.copy_delay_ns.map(|delay_ns| now_ns.saturating_add(delay_ns));
+            passage.copy_due_ns =
+                passage.fate.copy_delay_ns.map(|delay_ns| now_ns.saturating_add(delay_ns));
             self.last_stray_ns = self.last_stray_ns.max(passage.copy_due_ns.unwrap_or(0));
         }
         if leaves_lane && passage.fate.arrives() {
@@ -145,10 +154,13 @@ impl Link {
     /// True if the bytes of the message that was sent last are changed on the way.
     fn garbled_last(&self) -> bool {
         let draw = Draw { key: self.key, slot: self.slot, ordinal: self.ordinal };
-        self.faults.as_ref().is_some_and(|own| chance_ppm(draw.bits(Field::Garbled), own.faults.garble_ppm))
+        self.faults
+            .as_ref()
+            .is_some_and(|own| chance_ppm(draw.bits(Field::Garbled), own.faults.garble_ppm))
     }
 
-    /// Gives the link the weather of one message. True if this message leaves the order of its lane.
+    /// Gives the link the weather of one message. True if this message leaves the order of its
+    /// lane.
     fn set_weather_for(&mut self, now_ns: u64, message: Sent<'_>) -> bool {
         let is_cut = self.is_cut();
         let (Some(own), weather) = (&mut self.faults, &mut self.weather) else { return false };
@@ -173,14 +185,16 @@ impl Link {
 }
 
 impl InForce {
-    /// The time until the link has passed this payload. `None` if too many others wait for the link, so that it is lost.
+    /// The time until the link has passed this payload. `None` if too many others wait for the
+    /// link, so that it is lost.
     fn pass(&mut self, now_ns: u64, bytes: u64) -> Option<u64> {
         let Some(rate) = self.faults.bytes_per_second else { return Some(0) };
         let begins_ns = self.free_at_ns.max(now_ns);
         if begins_ns - now_ns > QUEUE_NS_MAX {
             return None;
         }
-        self.free_at_ns = begins_ns.saturating_add(bytes.saturating_mul(1_000_000_000) / rate.max(1));
+        self.free_at_ns =
+            begins_ns.saturating_add(bytes.saturating_mul(1_000_000_000) / rate.max(1));
         Some(self.free_at_ns - now_ns)
     }
 }

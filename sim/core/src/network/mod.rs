@@ -1,16 +1,18 @@
 //! Links: latency, loss, duplication and reordering of messages.
 //!
-//! Each directed pair of nodes has its own link. Each client has one link to each node and one back. The fate of a
-//! message is a stateless draw from the link's key, the send time in slots of 1 ms and the ordinal within the slot.
-//! Messages in other slots or on other links do not change it, and neither do cuts and crashes. Lost and cut messages
-//! take an ordinal, too.
+//! Each directed pair of nodes has its own link. Each client has one link to each node and one
+//! back. The fate of a message is a stateless draw from the link's key, the send time in slots of 1
+//! ms and the ordinal within the slot. Messages in other slots or on other links do not change it,
+//! and neither do cuts and crashes. Lost and cut messages take an ordinal, too.
 //!
-//! A link is FIFO per lane, like a connection: a message never overtakes an earlier one. Second copies and reordered
-//! messages are exempt from this order. A cut works like a packet filter: it drops messages that are sent *or* arrive
-//! while it lasts. A message arrives if the cut began and ended during its flight. Messages in flight survive the death
-//! of their sender. A reset loses all messages in flight.
+//! A link is FIFO per lane, like a connection: a message never overtakes an earlier one. Second
+//! copies and reordered messages are exempt from this order. A cut works like a packet filter: it
+//! drops messages that are sent *or* arrive while it lasts. A message arrives if the cut began and
+//! ended during its flight. Messages in flight survive the death of their sender. A reset loses all
+//! messages in flight.
 //!
-//! Not here: the queue of events and the processes at both ends ([`crate::world`]). Read next: `faults`.
+//! Not here: the queue of events and the processes at both ends ([`crate::world`]). Read next:
+//! `faults`.
 
 mod faults;
 
@@ -68,7 +70,15 @@ impl LinkWeather {
     /// A link without loss, duplication or reordering.
     #[must_use]
     pub const fn calm(latency_min_ns: u64, latency_max_ns: u64) -> Self {
-        Self { latency_min_ns, latency_max_ns, loss_ppm: 0, duplicate_ppm: 0, reorder_ppm: 0, extra_min_ns: 0, extra_max_ns: 0 }
+        Self {
+            latency_min_ns,
+            latency_max_ns,
+            loss_ppm: 0,
+            duplicate_ppm: 0,
+            reorder_ppm: 0,
+            extra_min_ns: 0,
+            extra_max_ns: 0,
+        }
     }
 }
 
@@ -88,7 +98,8 @@ pub struct Fate {
 }
 
 impl Fate {
-    /// True if the message is neither cut nor lost at the start. A later cut or reset may still drop it.
+    /// True if the message is neither cut nor lost at the start. A later cut or reset may still
+    /// drop it.
     #[must_use]
     pub const fn arrives(&self) -> bool {
         !self.cut && !self.lost
@@ -130,7 +141,17 @@ pub(crate) struct Link {
 
 impl Link {
     pub(crate) fn new(key: u64, weather: LinkWeather) -> Self {
-        Self { key, weather, cuts: 0, slot: 0, ordinal: 0, last_due_ns: [0; 2], last_stray_ns: 0, lost_before: 0, faults: None }
+        Self {
+            key,
+            weather,
+            cuts: 0,
+            slot: 0,
+            ordinal: 0,
+            last_due_ns: [0; 2],
+            last_stray_ns: 0,
+            lost_before: 0,
+            faults: None,
+        }
     }
 
     /// Gives later messages other fates.
@@ -202,8 +223,8 @@ impl Link {
         if let Some(due_ns) = copy_due_ns {
             self.last_stray_ns = self.last_stray_ns.max(due_ns);
         }
-        // The tie-break uses the lowest bits of the latency draw. They are independent of the latency, which uses the
-        // highest.
+        // The tie-break uses the lowest bits of the latency draw. They are independent of the
+        // latency, which uses the highest.
         Passage { fate, due_ns: self.due_ns(now_ns, lane, &fate), tie: latency, copy_due_ns }
     }
 
@@ -230,9 +251,12 @@ impl Link {
             fate.reordered = true;
             fate.delay_ns = fate.delay_ns.saturating_add(self.extra_ns(draw.bits(Field::Extra)));
         }
-        if weather.duplicate_ppm > 0 && chance_ppm(draw.bits(Field::Duplicated), weather.duplicate_ppm) {
+        if weather.duplicate_ppm > 0
+            && chance_ppm(draw.bits(Field::Duplicated), weather.duplicate_ppm)
+        {
             let latency_ns = self.latency_ns(draw.bits(Field::CopyLatency));
-            fate.copy_delay_ns = Some(latency_ns.saturating_add(self.extra_ns(draw.bits(Field::CopyExtra))));
+            fate.copy_delay_ns =
+                Some(latency_ns.saturating_add(self.extra_ns(draw.bits(Field::CopyExtra))));
         }
     }
 
@@ -244,7 +268,8 @@ impl Link {
             return due_ns;
         }
         let last_ns = &mut self.last_due_ns[lane as usize];
-        // Strictly later than the message before, because a tie-break would decide at the same instant.
+        // Strictly later than the message before, because a tie-break would decide at the same
+        // instant.
         *last_ns = due_ns.max(last_ns.saturating_add(1));
         *last_ns
     }
@@ -286,9 +311,15 @@ mod tests {
 
     #[test]
     fn rates_are_what_was_asked_for() {
-        let weather = LinkWeather { loss_ppm: 20_000, duplicate_ppm: 30_000, reorder_ppm: 40_000, ..LinkWeather::calm(1, 2) };
+        let weather = LinkWeather {
+            loss_ppm: 20_000,
+            duplicate_ppm: 30_000,
+            reorder_ppm: 40_000,
+            ..LinkWeather::calm(1, 2)
+        };
         let mut link = Link::new(3, weather);
-        let fates: Vec<Fate> = (0..100_000).map(|n| link.send(n * 300_000, Lane::Bulk).fate).collect();
+        let fates: Vec<Fate> =
+            (0..100_000).map(|n| link.send(n * 300_000, Lane::Bulk).fate).collect();
         let share = |which: fn(&Fate) -> bool| fates.iter().filter(|fate| which(fate)).count();
         assert!((1_800..2_200).contains(&share(|fate| fate.lost)));
         assert!((2_700..3_200).contains(&share(|fate| fate.copy_delay_ns.is_some())));

@@ -1,6 +1,7 @@
 //! The account of a pass: what was judged, what was not, and what was excused.
 //!
-//! Accounts of runs add up to that of a scenario or a campaign, in any order. Not here: the verdict on such a sum.
+//! Accounts of runs add up to that of a scenario or a campaign, in any order. Not here: the verdict
+//! on such a sum.
 
 use std::collections::BTreeMap;
 
@@ -46,7 +47,8 @@ impl Account {
         add(&mut self.premises, otherwise, holds.into());
     }
 
-    /// Drops the premises that a run lacks, because it has ended early. Such a run is judged by its end.
+    /// Drops the premises that a run lacks, because it has ended early. Such a run is judged by its
+    /// end.
     pub(crate) fn keep_only_met_premises(&mut self) {
         self.premises.retain(|_, runs| *runs > 0);
     }
@@ -54,7 +56,12 @@ impl Account {
     /// Adds other runs.
     pub fn add(&mut self, other: &Self) {
         let Self { judged, excused, demands, premises } = self;
-        let pairs = [(judged, &other.judged), (excused, &other.excused), (demands, &other.demands), (premises, &other.premises)];
+        let pairs = [
+            (judged, &other.judged),
+            (excused, &other.excused),
+            (demands, &other.demands),
+            (premises, &other.premises),
+        ];
         for (sums, counts) in pairs {
             counts.iter().for_each(|(name, count)| add(sums, name, *count));
         }

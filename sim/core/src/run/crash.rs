@@ -1,4 +1,5 @@
-//! Controls for a walk over crash points: end a node at an exact point, restart it, end the safety phase.
+//! Controls for a walk over crash points: end a node at an exact point, restart it, end the safety
+//! phase.
 //!
 //! Not here: the crash points and the demands on a run ([`crate::runner::crashpoints`]).
 
@@ -9,12 +10,22 @@ use crate::run::{Both, Phase, Run};
 use crate::system::{ArenaAction, Notice, System, Watcher};
 
 impl<S: System> Run<S> {
-    /// Ends a node's process by a power loss or by a kill. Returns false if the process does not run.
-    pub(crate) fn crash(&mut self, node: NodeId, power: bool, observer: &mut Watcher<'_, S>) -> bool {
+    /// Ends a node's process by a power loss or by a kill. Returns false if the process does not
+    /// run.
+    pub(crate) fn crash(
+        &mut self,
+        node: NodeId,
+        power: bool,
+        observer: &mut Watcher<'_, S>,
+    ) -> bool {
         let action = if power { ArenaAction::PowerLoss(node.0) } else { ArenaAction::Kill(node.0) };
         self.notify(Notice::ArenaActs(action), observer);
         let mut both = Both::of(&mut self.judge, observer);
-        if power { Arena::power_loss(&mut self.arena, node, &mut both) } else { Arena::kill(&mut self.arena, node, &mut both) }
+        if power {
+            Arena::power_loss(&mut self.arena, node, &mut both)
+        } else {
+            Arena::kill(&mut self.arena, node, &mut both)
+        }
     }
 
     /// Restarts a node.

@@ -1,6 +1,8 @@
-//! Planted nondeterminism: an iteration over a hash set where clients are started. Comparisons of two runs must find it.
+//! Planted nondeterminism: an iteration over a hash set where clients are started. Comparisons of
+//! two runs must find it.
 //!
-//! The feature `unordered` always plants it. With the feature `mutants`, the program does so if `SQUALL_UNORDERED` is set.
+//! The feature `unordered` always plants it. With the feature `mutants`, the program does so if
+//! `SQUALL_UNORDERED` is set.
 
 #[cfg(any(feature = "mutants", feature = "unordered"))]
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -23,7 +25,8 @@ pub(super) fn start_order(clients: usize) -> Vec<usize> {
     (0..clients).collect()
 }
 
-/// The order of a hash set, but not the one of the last run. Two sets of five clients agree once in 120 times.
+/// The order of a hash set, but not the one of the last run. Two sets of five clients agree once in
+/// 120 times.
 #[cfg(any(feature = "mutants", feature = "unordered"))]
 fn another_order(clients: usize) -> Vec<usize> {
     static LAST: std::sync::Mutex<Vec<usize>> = std::sync::Mutex::new(Vec::new());

@@ -8,7 +8,8 @@ use crate::scenario::Mark;
 use crate::system::System;
 
 impl<S: System, A: Arena<S::Process>> Run<S, A> {
-    /// Notes the excluded marks that the last step has reached. A late election may undo a split vote.
+    /// Notes the excluded marks that the last step has reached. A late election may undo a split
+    /// vote.
     #[cold]
     pub(super) fn watch_excluded(&mut self) {
         for &mark in &self.plan.never {
@@ -29,7 +30,8 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         }
     }
 
-    /// The time at which an excluded mark was reached. An operation that is open at the end gets its unknown outcome then.
+    /// The time at which an excluded mark was reached. An operation that is open at the end gets
+    /// its unknown outcome then.
     pub(crate) fn excluded_at_ns(&self, mark: Mark) -> u64 {
         self.excluded_at_ns.get(&mark).copied().unwrap_or(self.arena.now())
     }

@@ -6,13 +6,15 @@
 //!                            ^ everything ends               ^ all must be well before
 //! ```
 //!
-//! In the safety phase the planned faults happen. Then every fault ends that is not permanent. Within a stated number of election
-//! timeouts there must be a leader, a new commit, an outcome for every operation and equal replicas. Without permanent faults this
-//! holds for all nodes, otherwise for a healthy quorum of nodes that those faults leave alone. A run without such a healthy quorum
+//! In the safety phase the planned faults happen. Then every fault ends that is not permanent.
+//! Within a stated number of election timeouts there must be a leader, a new commit, an outcome for
+//! every operation and equal replicas. Without permanent faults this holds for all nodes, otherwise
+//! for a healthy quorum of nodes that those faults leave alone. A run without such a healthy quorum
 //! ends at once.
 //!
-//! A run has one thread, and its plan is its only input. It is the same for every system under test. Not here: many runs and panics
-//! ([`crate::runner`]). Read next: [`Run`], then [`clients`], [`faults`], `phases`, [`finish`]. A system sees only `context`.
+//! A run has one thread, and its plan is its only input. It is the same for every system under
+//! test. Not here: many runs and panics ([`crate::runner`]). Read next: [`Run`], then [`clients`],
+//! [`faults`], `phases`, [`finish`]. A system sees only `context`.
 
 #[doc(hidden)]
 pub mod account;
@@ -67,14 +69,18 @@ pub use crate::deprecated::orders;
 use crate::entropy::Entropy;
 use crate::plan::Plan;
 use crate::scenario::Mark;
-use crate::system::{Abilities, Caught, Described, Hooks, Judging, Notice, RequestOf, Setup, System, Watcher};
+use crate::system::{
+    Abilities, Caught, Described, Hooks, Judging, Notice, RequestOf, Setup, System, Watcher,
+};
 pub use crate::systems::engine::judge::Judge;
 use crate::world::{ClientId, Observer, RequestHandle, Step, World, WorldEvent};
 
-/// How long clients continue after the healing, in largest election timeouts. The upper limit is half of the settle time.
+/// How long clients continue after the healing, in largest election timeouts. The upper limit is
+/// half of the settle time.
 const WORK_AFTER_HEALING: u64 = 4;
 
-/// The events that a run may need per virtual second. A run with more counts as stuck, however fast it executes.
+/// The events that a run may need per virtual second. A run with more counts as stuck, however fast
+/// it executes.
 const EVENTS_PER_SECOND_MAX: u64 = 4_000_000;
 
 /// The events that may happen at one instant. With more, time does not advance.
@@ -83,7 +89,8 @@ const EVENTS_PER_INSTANT_MAX: u64 = 1_000_000;
 /// The client and the handle of the requests that a system sends by itself.
 const OPERATOR: (ClientId, RequestHandle) = (ClientId(0), RequestHandle(0));
 
-/// A run in progress. If the arena can be cloned, so can the run, and both copies continue identically.
+/// A run in progress. If the arena can be cloned, so can the run, and both copies continue
+/// identically.
 ///
 /// `S` is the system under test, such as a [`Subject`](crate::run::subject::Subject).
 #[derive(Clone)]
@@ -141,8 +148,8 @@ impl Ending {
     }
 }
 
-/// Passes events to the run's own observer and to a second one. The second one is a trait object, so that a run is
-/// compiled only once for each arena.
+/// Passes events to the run's own observer and to a second one. The second one is a trait object,
+/// so that a run is compiled only once for each arena.
 struct Both<'a, P, J> {
     judge: &'a mut J,
     other: &'a mut dyn Observer<P>,
@@ -180,7 +187,12 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
     /// # Errors
     /// If the system rejects the plan's settings.
     #[inline(never)]
-    pub(crate) fn boot(plan: Arc<Plan>, system: &S, how: How, observer: &mut Watcher<'_, S>) -> Result<Self, SettingsError> {
+    pub(crate) fn boot(
+        plan: Arc<Plan>,
+        system: &S,
+        how: How,
+        observer: &mut Watcher<'_, S>,
+    ) -> Result<Self, SettingsError> {
         let system = system.for_run(&plan);
         let setup = system.set_up(plan, how, Abilities::of::<_, A>())?;
         Ok(Self::assemble(system, setup, how.options, observer))
@@ -188,15 +200,32 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
 
     /// Puts a run together, and begins it.
     #[inline(never)]
-    pub(crate) fn assemble(system: S, setup: Setup<S>, options: Options, observer: &mut Watcher<'_, S>) -> Self {
-        let Setup { plan, hooks, judge, nodes, settings, driver, cluster_clients, cannot, ignored } = setup;
+    pub(crate) fn assemble(
+        system: S,
+        setup: Setup<S>,
+        options: Options,
+        observer: &mut Watcher<'_, S>,
+    ) -> Self {
+        let Setup { plan, hooks, judge, nodes, settings, driver, cluster_clients, .. } = setup;
+        let Setup { cannot, ignored, .. } = setup;
         let (entropy, mut outputs) = (Entropy::new(plan.seed), Outputs::default());
-        let faults = Faults::new(Arc::new(plan.faults.clone()), entropy, calm(&plan), plan.safety.0, &mut outputs);
+        let faults = Faults::new(
+            Arc::new(plan.faults.clone()),
+            entropy,
+            calm(&plan),
+            plan.safety.0,
+            &mut outputs,
+        );
         let mut faults = faults.without(A::CANNOT).without(&cannot);
         faults.ignores(ignored);
         let (checks, spec) = (options.checks, system.spec());
         let disks = checks && A::PROVIDES.contains(&Need::GhostDisks);
-        let watch = Watch { checks, disks, triggers: faults.waits_for_events(), commands: options.history || spec.is_none() };
+        let watch = Watch {
+            checks,
+            disks,
+            triggers: faults.waits_for_events(),
+            commands: options.history || spec.is_none(),
+        };
         let spec = spec.filter(|_| checks && A::PROVIDES.contains(&Need::ClientHistory));
         let live = spec.map(|spec| Live::new(spec, options.search_max));
         let mut run = Self {
@@ -204,7 +233,12 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             judge: judge(&hooks, &plan, watch),
             faults,
             tried: Tried::default(),
-            clients: Clients::new(&plan, &cluster_clients, watch.commands.then(Sources::default), live),
+            clients: Clients::new(
+                &plan,
+                &cluster_clients,
+                watch.commands.then(Sources::default),
+                live,
+            ),
             actions: Vec::new(),
             late: Vec::new(),
             phase: Phase::Safety,
@@ -292,7 +326,8 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         self.arena
     }
 
-    /// By place in the plan: true for a fault that took effect, false for one that the atlas forbade or a node refused.
+    /// By place in the plan: true for a fault that took effect, false for one that the atlas
+    /// forbade or a node refused.
     #[must_use]
     pub const fn tried(&self) -> &BTreeMap<u32, bool> {
         self.tried.by_fault()
@@ -327,15 +362,20 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
                 if (client, handle) == OPERATOR {
                     self.notify(Notice::Answered(from, &reply), observer);
                 }
-                self.with_client(client.0 as usize, observer, |client, context| client.on_reply(handle.0, from, reply, context));
+                self.with_client(client.0 as usize, observer, |client, context| {
+                    client.on_reply(handle.0, from, reply, context)
+                });
             }
         }
         if self.are_hooks_due() {
             self.notify(Notice::Acted, observer);
         }
         self.fire_triggers(observer);
-        let of_arena = |arena: &mut A| arena.violation().map(|violation| Caught::by("driver", violation));
-        if let Some(violation) = self.sight_mut().violation.take().or_else(|| of_arena(&mut self.arena)) {
+        let of_arena =
+            |arena: &mut A| arena.violation().map(|violation| Caught::by("driver", violation));
+        if let Some(violation) =
+            self.sight_mut().violation.take().or_else(|| of_arena(&mut self.arena))
+        {
             self.ended = Some(Ending::Violated(violation));
         }
         if !self.sight().halted.is_empty() || !self.sight().recovered.is_empty() {
@@ -374,27 +414,42 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         let at_this_instant = events - self.instant.1;
         let budget = EVENTS_PER_INSTANT_MAX + now_ns / 1_000 * (EVENTS_PER_SECOND_MAX / 1_000_000);
         if at_this_instant > EVENTS_PER_INSTANT_MAX {
-            self.stuck(format!("{at_this_instant} events at {now_ns} ns, and time does not advance"));
+            self.stuck(format!(
+                "{at_this_instant} events at {now_ns} ns, and time does not advance"
+            ));
         } else if events > budget {
-            self.stuck(format!("{events} events until {now_ns} ns, more than the budget of {budget}"));
+            self.stuck(format!(
+                "{events} events until {now_ns} ns, more than the budget of {budget}"
+            ));
         }
     }
 
     fn on_token(&mut self, word: u64, observer: &mut Watcher<'_, S>) {
         match AlarmToken::unpack(word) {
             Some(AlarmToken::Client { client, generation }) => {
-                self.with_client(client as usize, observer, |client, context| client.on_wake(generation, context));
+                self.with_client(client as usize, observer, |client, context| {
+                    client.on_wake(generation, context)
+                });
             }
-            Some(AlarmToken::Reminder(client)) => self.with_client(client as usize, observer, Client::on_reminder),
+            Some(AlarmToken::Reminder(client)) => {
+                self.with_client(client as usize, observer, Client::on_reminder)
+            }
             Some(AlarmToken::Fault(what)) => {
                 self.find_spare_nodes(what);
                 let mut outputs = Outputs::default();
-                self.faults.on_alarm(self.arena.now(), what, &self.judge.sight().cluster, &mut outputs);
+                self.faults.on_alarm(
+                    self.arena.now(),
+                    what,
+                    &self.judge.sight().cluster,
+                    &mut outputs,
+                );
                 self.inject(outputs, observer);
             }
             Some(AlarmToken::Late(i)) => self.send_late(i, observer),
             Some(AlarmToken::Supervisor(node)) => self.start_if_down(node, observer),
-            Some(AlarmToken::OfSystem { kind, number }) => self.notify(Notice::Alarm(kind, number), observer),
+            Some(AlarmToken::OfSystem { kind, number }) => {
+                self.notify(Notice::Alarm(kind, number), observer)
+            }
             // The phase may have ended early, see `Run::end_safety_phase`.
             Some(AlarmToken::SafetyEnds) if self.phase == Phase::Safety => self.heal(observer),
             Some(AlarmToken::WorkEnds) => self.end_work(observer),
@@ -416,7 +471,8 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         observer: &mut Watcher<'_, S>,
         call: impl FnOnce(&mut Client<S>, &mut ClientContext<'_, S>),
     ) {
-        let (clients, mut context) = self.clients.lend(&self.system, self.arena.now(), self.phase, &mut self.actions);
+        let (clients, mut context) =
+            self.clients.lend(&self.system, self.arena.now(), self.phase, &mut self.actions);
         let Some(client) = clients.get_mut(position) else { return };
         call(client, &mut context);
         let mut actions = std::mem::take(&mut self.actions);
@@ -436,13 +492,19 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         if live.verdict() == Some(false) {
             match self.judge_history() {
                 Some(wrong) => self.ended = Some(Ending::Violated(self.in_history(wrong))),
-                // The search over the whole history treats events of one instant as concurrent, and its verdict counts.
+                // The search over the whole history treats events of one instant as concurrent, and
+                // its verdict counts.
                 None => self.clients.live = None,
             }
         }
     }
 
-    fn grant(&mut self, client: ClientId, action: ClientAction<RequestOf<S>>, observer: &mut Watcher<'_, S>) {
+    fn grant(
+        &mut self,
+        client: ClientId,
+        action: ClientAction<RequestOf<S>>,
+        observer: &mut Watcher<'_, S>,
+    ) {
         match action {
             ClientAction::Send { to, handle, request } => {
                 let mut both = Both::of(&mut self.judge, observer);
@@ -450,13 +512,23 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             }
             ClientAction::SendToCluster { handle, request, patience_ns } => {
                 let mut both = Both::of(&mut self.judge, observer);
-                self.arena.request_of_cluster(client, RequestHandle(handle), request, patience_ns, &mut both);
+                self.arena.request_of_cluster(
+                    client,
+                    RequestHandle(handle),
+                    request,
+                    patience_ns,
+                    &mut both,
+                );
             }
             ClientAction::Wake { at_ns, generation } => {
                 self.wake(at_ns, AlarmToken::Client { client: client.0, generation }, observer)
             }
-            ClientAction::Remind { at_ns } => self.wake(at_ns, AlarmToken::Reminder(client.0), observer),
-            ClientAction::Accuse { found } => self.fail("answers", Violation::new(Property::Linearizability, found)),
+            ClientAction::Remind { at_ns } => {
+                self.wake(at_ns, AlarmToken::Reminder(client.0), observer)
+            }
+            ClientAction::Accuse { found } => {
+                self.fail("answers", Violation::new(Property::Linearizability, found))
+            }
             ClientAction::LostSession { .. } => self.notify(Notice::ClientActs(&action), observer),
             ClientAction::SendLate { at_ns, to, ref request } => {
                 self.notify(Notice::ClientActs(&action), observer);
@@ -469,8 +541,11 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
 
     /// Sends a late duplicate of a finished request. No client waits for handle 0.
     fn send_late(&mut self, i: u32, observer: &mut Watcher<'_, S>) {
-        // Each duplicate is an entry of the log, and replicas can only become equal when no more entries come.
-        if self.arena.now() >= self.healing.quiet_at_ns || self.phase != Phase::Safety && self.healing.quiet.is_some() {
+        // Each duplicate is an entry of the log, and replicas can only become equal when no more
+        // entries come.
+        if self.arena.now() >= self.healing.quiet_at_ns
+            || self.phase != Phase::Safety && self.healing.quiet.is_some()
+        {
             return;
         }
         if let Some((client, to, request)) = self.late.get(i as usize).cloned() {
@@ -482,6 +557,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
 }
 
 fn calm(plan: &Plan) -> Calm {
-    let rates_ppm = plan.clocks.iter().filter_map(|clock| Some((clock.node()?, clock.rate_ppm))).collect();
+    let rates_ppm =
+        plan.clocks.iter().filter_map(|clock| Some((clock.node()?, clock.rate_ppm))).collect();
     Calm { network: plan.network, fsync: plan.disk.fsync, rates_ppm }
 }

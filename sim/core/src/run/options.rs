@@ -7,10 +7,11 @@ use crate::arena::ArenaKind;
 pub struct Options {
     /// Turns checkers and marks on.
     pub checks: bool,
-    /// The most configurations that the linearizability checker may explore. The limit is lower if more than 64
-    /// operations are in flight on one key.
+    /// The most configurations that the linearizability checker may explore. The limit is lower if
+    /// more than 64 operations are in flight on one key.
     pub search_max: u64,
-    /// Keeps the clients' history as text, for [`Outcome::history`](super::finish::Outcome::history).
+    /// Keeps the clients' history as text, for
+    /// [`Outcome::history`](super::finish::Outcome::history).
     pub history: bool,
 }
 
@@ -29,7 +30,8 @@ pub struct How {
     pub options: Options,
     /// Run the seed twice and compare, event by event if necessary.
     pub twice: bool,
-    /// Give each run its own thread and a limit of wall time. Every arena except the world does this anyway.
+    /// Give each run its own thread and a limit of wall time. Every arena except the world does
+    /// this anyway.
     pub apart: bool,
     /// The mutant that is active in every node.
     #[cfg(feature = "mutants")]

@@ -1,6 +1,7 @@
 //! Converts a plan's plain numbers into the settings of the world.
 //!
-//! Not here: the settings of a system's nodes ([`crate::scenario::engine`] has the table of our engine's).
+//! Not here: the settings of a system's nodes ([`crate::scenario::engine`] has the table of our
+//! engine's).
 
 use squall_raft::config::ConfigError;
 use squall_raft::membership::ConfigurationError;
@@ -10,13 +11,18 @@ use crate::disk::DiskWeather;
 use crate::network::LinkWeather;
 use crate::plan::{self, Plan};
 use crate::scenario::{Nanos, Range};
-pub use {crate::systems::engine::settings::driver, crate::systems::engine::settings::engine, crate::systems::engine::settings::members, crate::systems::engine::settings::replicas, crate::systems::engine::settings::uses_cluster_client};
 use crate::world::Settings;
+pub use {
+    crate::systems::engine::settings::driver, crate::systems::engine::settings::engine,
+    crate::systems::engine::settings::members, crate::systems::engine::settings::replicas,
+    crate::systems::engine::settings::uses_cluster_client,
+};
 
 /// Latency of a read from a simulated disk.
 const DISK_READ_NS: (u64, u64) = (20_000, 200_000);
 
-/// Latency of client links. Clients are near the nodes; their links lose as many messages as the plan's network.
+/// Latency of client links. Clients are near the nodes; their links lose as many messages as the
+/// plan's network.
 const CLIENT_LATENCY_NS: (u64, u64) = (200_000, 2_000_000);
 
 /// The reason why a plan cannot be run.
@@ -40,7 +46,11 @@ pub fn world(plan: &Plan) -> Settings {
     let (low_ns, high_ns) = CLIENT_LATENCY_NS;
     Settings {
         links: links(&network),
-        client_links: LinkWeather { latency_min_ns: low_ns, latency_max_ns: high_ns, ..links(&network) },
+        client_links: LinkWeather {
+            latency_min_ns: low_ns,
+            latency_max_ns: high_ns,
+            ..links(&network)
+        },
         disks: disks(plan, plan.disk.fsync, false),
         clients: u32::try_from(plan.clients.len()).unwrap_or(u32::MAX),
     }

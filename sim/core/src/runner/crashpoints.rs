@@ -1,5 +1,5 @@
-//! Every crash point of a run: a node crashes at each of its disk operations, and again at each operation of
-//! the recovery that follows.
+//! Every crash point of a run: a node crashes at each of its disk operations, and again at each
+//! operation of the recovery that follows.
 //!
 //! ```text
 //! the run   ----o-------o-------o----      each o is the end of a disk operation
@@ -9,12 +9,13 @@
 //!               |                crash, start ------ up: all that was promised is there
 //! ```
 //!
-//! The world is cloned at every point, so that the part before it runs only once. Handles cannot be cloned, so their
-//! branches repeat that part. A node crashes in three ways at each
-//! operation. The power fails during the operation, which is then executed wholly, partly or not at all, as drawn. The
-//! power fails after the node has learned of the end. Or the process is killed at that moment, and the page cache
-//! survives. During recoveries the power fails, during the operation and after it. Every operation is tried. The
-//! unsynced data that survive a power loss are drawn, and differ from point to point.
+//! The world is cloned at every point, so that the part before it runs only once. Handles cannot be
+//! cloned, so their branches repeat that part. A node crashes in three ways at each operation. The
+//! power fails during the operation, which is then executed wholly, partly or not at all, as drawn.
+//! The power fails after the node has learned of the end. Or the process is killed at that moment,
+//! and the page cache survives. During recoveries the power fails, during the operation and after
+//! it. Every operation is tried. The unsynced data that survive a power loss are drawn, and differ
+//! from point to point.
 //!
 //! Not here: the plan of a scenario ([`crate::plan`]); the command line.
 
@@ -86,9 +87,11 @@ impl FromStr for Point {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let refused = || format!("found {text:?}, expected a point such as 2:57:under or 2:57:under:3:after");
+        let refused =
+            || format!("found {text:?}, expected a point such as 2:57:under or 2:57:under:3:after");
         let parts: Vec<&str> = text.split(':').collect();
-        let number = |at: usize| parts.get(at).and_then(|part| part.parse::<u64>().ok()).ok_or_else(refused);
+        let number =
+            |at: usize| parts.get(at).and_then(|part| part.parse::<u64>().ok()).ok_or_else(refused);
         let death = |at: usize| {
             let named = |death: &Death| parts.get(at) == Some(&death.name());
             Death::ALL.into_iter().find(named).ok_or_else(refused)
@@ -156,7 +159,9 @@ pub fn walk<S: System>(
         spy.done = None;
         trunk.step(&mut spy);
         let Some(node) = spy.done else { continue };
-        let Some(op) = usize::try_from(node.0).ok().and_then(|at| ops.get_mut(at)) else { continue };
+        let Some(op) = usize::try_from(node.0).ok().and_then(|at| ops.get_mut(at)) else {
+            continue;
+        };
         *op += 1;
         if trunk.is_in_safety_phase() {
             if let Some(before) = before.filter(|_| part.has(*op)) {
@@ -172,7 +177,10 @@ pub fn walk<S: System>(
     walker.walk.facts = spy.facts;
     // A run that fails without a crash says nothing about crash points.
     if let Some(violation) = trunk.is_over().then(|| trunk.finish(&mut ()).violation).flatten() {
-        walker.walk.failures.push((Point { node: 0, op: 0, death: Death::After, again: None }, violation));
+        walker
+            .walk
+            .failures
+            .push((Point { node: 0, op: 0, death: Death::After, again: None }, violation));
     }
     Ok(walker.walk)
 }
@@ -190,7 +198,11 @@ struct Saved<S: System> {
 
 impl<S: System> Saved<S> {
     fn of(run: &Run<S>, crashed: Option<Crashed>) -> Self {
-        Self { copy: if S::CLONES { Some(run.clone()) } else { None }, events: run.arena().events(), crashed }
+        Self {
+            copy: if S::CLONES { Some(run.clone()) } else { None },
+            events: run.arena().events(),
+            crashed,
+        }
     }
 }
 
@@ -208,7 +220,8 @@ impl<S: System> Walker<'_, S> {
         if S::CLONES {
             return saved.copy.clone().expect("it was cloned");
         }
-        let mut run = start(self.plan, self.subject, self.how, &mut ()).expect("the trunk has the same settings");
+        let mut run = start(self.plan, self.subject, self.how, &mut ())
+            .expect("the trunk has the same settings");
         let proceed = |run: &mut Run<S>, events| {
             while run.arena().events() < events && !run.is_over() {
                 run.step(&mut ());
@@ -228,7 +241,9 @@ impl<S: System> Walker<'_, S> {
     fn at(&mut self, node: NodeId, op: u64, before: &Saved<S>, after: &Saved<S>) {
         for death in Death::ALL {
             let point = Point { node: node.0, op, death, again: None };
-            if self.part.only.is_some_and(|only| (only.node, only.op, only.death) != (point.node, point.op, point.death)) {
+            if self.part.only.is_some_and(|only| {
+                (only.node, only.op, only.death) != (point.node, point.op, point.death)
+            }) {
                 continue;
             }
             let at = if death == Death::Under { before } else { after };
@@ -244,8 +259,14 @@ impl<S: System> Walker<'_, S> {
         }
     }
 
-    /// Starts a node that crashed, walks its recovery, and checks that the cluster recovers in the end.
-    fn recover(&mut self, mut branch: Run<S>, node: NodeId, crashed: Crashed) -> Result<(), Box<Violation>> {
+    /// Starts a node that crashed, walks its recovery, and checks that the cluster recovers in the
+    /// end.
+    fn recover(
+        &mut self,
+        mut branch: Run<S>,
+        node: NodeId,
+        crashed: Crashed,
+    ) -> Result<(), Box<Violation>> {
         branch.restart(node, &mut ());
         let mut spy = Done { node, done: false };
         let (mut op, mut events) = (0, 0);
@@ -263,7 +284,10 @@ impl<S: System> Walker<'_, S> {
             }
         }
         if events > RECOVERY_EVENTS_MAX {
-            return Err(Violation::new(Property::Stuck, format!("node {} does not come up again: {events} events", node.0)));
+            return Err(Violation::new(
+                Property::Stuck,
+                format!("node {} does not come up again: {events} events", node.0),
+            ));
         }
         if self.part.only.is_some_and(|only| only.again.is_some()) {
             return Ok(());
@@ -272,7 +296,14 @@ impl<S: System> Walker<'_, S> {
         branch.finish(&mut ()).violation.map_or(Ok(()), Err)
     }
 
-    fn in_recovery(&mut self, node: NodeId, op: u64, before: &Saved<S>, after: &Saved<S>, point: Point) {
+    fn in_recovery(
+        &mut self,
+        node: NodeId,
+        op: u64,
+        before: &Saved<S>,
+        after: &Saved<S>,
+        point: Point,
+    ) {
         for (death, at) in [(Death::Under, before), (Death::After, after)] {
             let point = Point { again: Some((op, death)), ..point };
             if self.part.only.is_some_and(|only| only != point) {
@@ -290,8 +321,8 @@ impl<S: System> Walker<'_, S> {
     }
 }
 
-/// Starts a node for the second time, without another crash. The checkers compare the recovered log with
-/// the promises of its disk.
+/// Starts a node for the second time, without another crash. The checkers compare the recovered log
+/// with the promises of its disk.
 fn come_up<S: System>(mut branch: Run<S>, node: NodeId) -> Result<(), Box<Violation>> {
     branch.restart(node, &mut ());
     let mut events = 0;
@@ -299,7 +330,10 @@ fn come_up<S: System>(mut branch: Run<S>, node: NodeId) -> Result<(), Box<Violat
         branch.step(&mut ());
         events += 1;
         if events > RECOVERY_EVENTS_MAX {
-            return Err(Violation::new(Property::Stuck, format!("node {} does not come up again: {events} events", node.0)));
+            return Err(Violation::new(
+                Property::Stuck,
+                format!("node {} does not come up again: {events} events", node.0),
+            ));
         }
     }
     if branch.is_over() { branch.finish(&mut ()).violation.map_or(Ok(()), Err) } else { Ok(()) }
@@ -307,7 +341,8 @@ fn come_up<S: System>(mut branch: Run<S>, node: NodeId) -> Result<(), Box<Violat
 
 /// Turns a panic of the system under test into a violation.
 fn guarded(walk: impl FnOnce() -> Result<(), Box<Violation>>) -> Result<(), Box<Violation>> {
-    catch_unwind(AssertUnwindSafe(walk)).unwrap_or_else(|_| Err(Violation::new(Property::Panic, panics::take())))
+    catch_unwind(AssertUnwindSafe(walk))
+        .unwrap_or_else(|_| Err(Violation::new(Property::Panic, panics::take())))
 }
 
 /// Notes the node that has completed a disk operation, and collects the facts about the run.

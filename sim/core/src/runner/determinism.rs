@@ -29,7 +29,11 @@ pub struct Difference {
 
 impl fmt::Display for Difference {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "two runs of one seed differ at event {}: first {}, then {}", self.event, self.first, self.second)
+        write!(
+            f,
+            "two runs of one seed differ at event {}: first {}, then {}",
+            self.event, self.first, self.second
+        )
     }
 }
 
@@ -50,7 +54,11 @@ impl<P: Described> Observer<P> for Lately {
 /// # Errors
 /// If the engine rejects the plan's settings.
 #[inline(never)]
-pub fn compare<S: System>(plan: &Arc<Plan>, subject: &S, how: How) -> Result<Option<Difference>, SettingsError> {
+pub fn compare<S: System>(
+    plan: &Arc<Plan>,
+    subject: &S,
+    how: How,
+) -> Result<Option<Difference>, SettingsError> {
     let (mut seen, mut seen_again) = (Lately::default(), Lately::default());
     let mut first = start(plan, subject, how, &mut seen)?;
     let mut second = start(plan, subject, how, &mut seen_again)?;
@@ -86,9 +94,11 @@ impl<P: Described> Observer<P> for Lines {
     }
 }
 
-/// Runs the same code twice at the same time, each on its own thread, and compares the events of both.
+/// Runs the same code twice at the same time, each on its own thread, and compares the events of
+/// both.
 pub(super) fn compare_apart(run: impl Fn(Lines) + Clone + Send + 'static) -> Option<Difference> {
-    let [first, second] = [run.clone(), run].map(|run| apart::stream(BACKLOG, move |sender| run(Lines { sender })));
+    let [first, second] =
+        [run.clone(), run].map(|run| apart::stream(BACKLOG, move |sender| run(Lines { sender })));
     first_difference(&first, &second)
 }
 
@@ -100,8 +110,11 @@ fn first_difference(first: &Receiver<Said>, second: &Receiver<Said>) -> Option<D
             one?;
             continue;
         }
-        let line = |said: &Option<Said>| said.as_ref().map_or("nothing".to_owned(), |(_, _, line)| line.clone());
-        let (event, at_ns) = one.as_ref().or(other.as_ref()).map_or((0, 0), |(event, at_ns, _)| (*event, *at_ns));
+        let line = |said: &Option<Said>| {
+            said.as_ref().map_or("nothing".to_owned(), |(_, _, line)| line.clone())
+        };
+        let (event, at_ns) =
+            one.as_ref().or(other.as_ref()).map_or((0, 0), |(event, at_ns, _)| (*event, *at_ns));
         let (first, second) = (line(&one), line(&other));
         let events = vec![format!("run 1: {first}"), format!("run 2: {second}")];
         return Some(Difference { event, at_ns, first, second, events });
@@ -117,11 +130,14 @@ fn spoken<P: Described>(at_ns: u64, number: u64, event: &WorldEvent<'_, P>) -> S
 fn difference(at_ns: u64, seen: &Lately, seen_again: &Lately) -> Difference {
     let nothing = (0, "nothing".to_owned());
     let pairs = seen.events.len().max(seen_again.events.len());
-    let at = |lately: &Lately, i: usize| lately.events.get(i).cloned().unwrap_or_else(|| nothing.clone());
+    let at = |lately: &Lately, i: usize| {
+        lately.events.get(i).cloned().unwrap_or_else(|| nothing.clone())
+    };
     let i = (0..pairs).find(|i| at(seen, *i) != at(seen_again, *i)).unwrap_or(0);
     let ((number, first), (other, second)) = (at(seen, i), at(seen_again, i));
-    let lines =
-        |lately: &Lately, run: u32| lately.events.iter().map(|(_, line)| format!("run {run}: {line}")).collect::<Vec<_>>();
+    let lines = |lately: &Lately, run: u32| {
+        lately.events.iter().map(|(_, line)| format!("run {run}: {line}")).collect::<Vec<_>>()
+    };
     let events = [lines(seen, 1), lines(seen_again, 2)].concat();
     Difference { event: number.max(other), at_ns, first, second, events }
 }
@@ -135,8 +151,13 @@ mod tests {
     use crate::scenario::Scenario;
 
     fn plan(seed: u64) -> Arc<Plan> {
-        let text = r#"Scenario(nodes: 3, safety: "300ms", clients: [Kv()], network: (loss_ppm: 10_000))"#;
-        Arc::new(Plan::draw("brief", &Scenario::parse("brief.ron", text).expect("a valid scenario"), seed))
+        let text =
+            r#"Scenario(nodes: 3, safety: "300ms", clients: [Kv()], network: (loss_ppm: 10_000))"#;
+        Arc::new(Plan::draw(
+            "brief",
+            &Scenario::parse("brief.ron", text).expect("a valid scenario"),
+            seed,
+        ))
     }
 
     #[test]
@@ -165,9 +186,15 @@ mod tests {
         };
         let compared = |first, second| first_difference(&said(first), &said(second));
         let difference = compared(&["a", "b", "c"], &["a", "x", "c"]).expect("a difference");
-        assert_eq!((difference.event, difference.at_ns, &*difference.first, &*difference.second), (2, 20, "b", "x"));
+        assert_eq!(
+            (difference.event, difference.at_ns, &*difference.first, &*difference.second),
+            (2, 20, "b", "x")
+        );
         let difference = compared(&["a"], &["a", "b"]).expect("a difference");
-        assert_eq!((difference.event, &*difference.first, &*difference.second), (2, "nothing", "b"));
+        assert_eq!(
+            (difference.event, &*difference.first, &*difference.second),
+            (2, "nothing", "b")
+        );
         assert_eq!(compared(&["a", "b"], &["a", "b"]), None);
     }
 }

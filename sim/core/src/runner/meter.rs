@@ -1,4 +1,5 @@
-//! Measures what an [`Outcome`](crate::run::finish::Outcome) lacks for a comparison of systems: bytes, and times without a leader.
+//! Measures what an [`Outcome`](crate::run::finish::Outcome) lacks for a comparison of systems:
+//! bytes, and times without a leader.
 
 use squall_raft::observation::RoleKind;
 use squall_raft::types::NodeId;
@@ -21,12 +22,17 @@ impl<P: Described> Observer<P> for Meter {
     fn event(&mut self, at_ns: u64, _: u64, event: WorldEvent<'_, P>) {
         match event {
             WorldEvent::Sent { message, .. } => self.bytes += P::wire_bytes(message),
-            WorldEvent::Killed { node, .. } | WorldEvent::PowerLost { node, .. } if self.leader == Some(node) => {
+            WorldEvent::Killed { node, .. } | WorldEvent::PowerLost { node, .. }
+                if self.leader == Some(node) =>
+            {
                 (self.leader, self.crashed_at_ns) = (None, Some(at_ns));
             }
-            WorldEvent::Observed { node, observation } if matches!(P::gist(observation), Gist::Role(RoleKind::Leader, _)) => {
+            WorldEvent::Observed { node, observation }
+                if matches!(P::gist(observation), Gist::Role(RoleKind::Leader, _)) =>
+            {
                 self.leader = Some(node);
-                self.leaderless_ns.extend(self.crashed_at_ns.take().map(|crashed_at_ns| at_ns - crashed_at_ns));
+                self.leaderless_ns
+                    .extend(self.crashed_at_ns.take().map(|crashed_at_ns| at_ns - crashed_at_ns));
             }
             _ => {}
         }

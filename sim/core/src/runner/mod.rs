@@ -1,6 +1,7 @@
 //! One plan, judged or looked into. Campaigns, replays and shrinking are made of these steps.
 //!
-//! Read next: [`system`], the trait object by which the program reaches them; [`single`], the verdict of a seed.
+//! Read next: [`system`], the trait object by which the program reaches them; [`single`], the
+//! verdict of a seed.
 
 #[doc(hidden)]
 pub mod apart;

@@ -1,4 +1,5 @@
-//! Single runs of any system that are looked into. Shrinking, traces, stories and pages build on them.
+//! Single runs of any system that are looked into. Shrinking, traces, stories and pages build on
+//! them.
 
 use std::any::Any;
 use std::io::Write;
@@ -48,7 +49,8 @@ impl Follower {
     /// Returns whether it shows the states of nodes.
     #[doc(hidden)]
     pub fn wants_states(&self) -> bool {
-        matches!(self, Self::Glance(_)) || matches!(self, Self::Chronicle(chronicler) if chronicler.with_states)
+        matches!(self, Self::Glance(_))
+            || matches!(self, Self::Chronicle(chronicler) if chronicler.with_states)
     }
 }
 
@@ -62,13 +64,25 @@ impl dyn AnySystem + '_ {
     }
 
     /// Runs a plan for an observer, and returns the observer. `None` if the run hangs.
-    pub fn watch<O: Into<Follower> + Any>(&self, plan: &Arc<Plan>, how: How, observer: O) -> Result<Option<O>, SettingsError> {
+    pub fn watch<O: Into<Follower> + Any>(
+        &self,
+        plan: &Arc<Plan>,
+        how: How,
+        observer: O,
+    ) -> Result<Option<O>, SettingsError> {
         Ok(self.follow(plan, how, None, observer.into())?.map(|(_, observer)| taken_back(observer)))
     }
 
     /// The state of all nodes at a time. `None` if the run hangs.
-    pub fn state_at(&self, plan: &Arc<Plan>, how: How, at_ns: u64) -> Result<Option<StateAt>, SettingsError> {
-        let Some(counted) = self.watch(plan, how, StepCount::until(at_ns))? else { return Ok(None) };
+    pub fn state_at(
+        &self,
+        plan: &Arc<Plan>,
+        how: How,
+        at_ns: u64,
+    ) -> Result<Option<StateAt>, SettingsError> {
+        let Some(counted) = self.watch(plan, how, StepCount::until(at_ns))? else {
+            return Ok(None);
+        };
         Ok(self.watch(plan, how, Glance::after(counted))?.and_then(Glance::seen))
     }
 }
@@ -76,6 +90,9 @@ impl dyn AnySystem + '_ {
 impl Probe {
     /// Stops a similar run that has not failed long after this one has.
     pub const fn patience(&self) -> Steering {
-        Steering { until_ns: Some(self.course.end_ns + self.course.end_ns / 4 + 700_000_000), branch: None }
+        Steering {
+            until_ns: Some(self.course.end_ns + self.course.end_ns / 4 + 700_000_000),
+            branch: None,
+        }
     }
 }

@@ -1,7 +1,7 @@
 //! One seed, judged: runs a plan in an arena, catches panics, and gathers evidence of a failure.
 //!
-//! The evidence (tape, last events) comes from a second run, because the first one is fast and keeps nothing. If the
-//! two differ, the difference is the failure.
+//! The evidence (tape, last events) comes from a second run, because the first one is fast and
+//! keeps nothing. If the two differ, the difference is the failure.
 
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
@@ -32,7 +32,8 @@ use crate::system::{Caught, Cause, InArena, Symptom, System};
 use crate::world::Observer;
 
 /// The message for a difference that does not appear again.
-const ELUSIVE: &str = "two runs of one seed differ, and two more that were compared event by event do not";
+const ELUSIVE: &str =
+    "two runs of one seed differ, and two more that were compared event by event do not";
 
 /// A seed with its verdict.
 #[derive(Clone, Debug)]
@@ -62,7 +63,9 @@ impl Judged {
         let unavailable = self.outcome.as_ref().is_some_and(|outcome| outcome.unavailable);
         match &self.failure {
             Some(failure) => failure.verdict,
-            None if unavailable && !self.plan.expect.ends().contains(&Expect::Unavailable) => Verdict::Unavailable,
+            None if unavailable && !self.plan.expect.ends().contains(&Expect::Unavailable) => {
+                Verdict::Unavailable
+            }
             None => Verdict::Pass,
         }
     }
@@ -95,10 +98,30 @@ pub type Accounted = (Ran, Account);
 
 impl Ran {
     /// A verdict without evidence.
-    fn new(plan: Arc<Plan>, how: How, outcome: Option<Outcome>, failure: Option<(Failure, Cause)>) -> Self {
+    fn new(
+        plan: Arc<Plan>,
+        how: How,
+        outcome: Option<Outcome>,
+        failure: Option<(Failure, Cause)>,
+    ) -> Self {
         let ((failure, cause), tape, last_events) = (failure.unzip(), Vec::new(), Vec::new());
-        let judged = Judged { plan, arena: how.arena, outcome, failure, tape, tape_dropped: 0, last_events, cpu_ns_apart: 0 };
-        Self { judged, cause, tried: Tried::new(), own_marks: BTreeSet::new(), answers: Answers::new() }
+        let judged = Judged {
+            plan,
+            arena: how.arena,
+            outcome,
+            failure,
+            tape,
+            tape_dropped: 0,
+            last_events,
+            cpu_ns_apart: 0,
+        };
+        Self {
+            judged,
+            cause,
+            tried: Tried::new(),
+            own_marks: BTreeSet::new(),
+            answers: Answers::new(),
+        }
     }
 
     /// A run that has not ended.
@@ -142,7 +165,8 @@ pub fn start_in<S: System, A: Arena<S::Process>>(
     Run::boot(Arc::clone(plan), subject, how, observer)
 }
 
-/// Runs a plan on a [`Subject`](crate::run::subject::Subject) and judges it. A panic in the system under test becomes a verdict.
+/// Runs a plan on a [`Subject`](crate::run::subject::Subject) and judges it. A panic in the system
+/// under test becomes a verdict.
 ///
 /// # Errors
 /// If the engine rejects the plan's settings, or this build does not have the arena.
@@ -150,7 +174,8 @@ pub fn judge<S: System>(plan: Arc<Plan>, subject: &S, how: How) -> Result<Judged
     Ok(judge_telling(plan, subject, how, &|_| ())?.0.judged)
 }
 
-/// As [`judge`]. Calls `failed` for a failure, before the second run begins that writes the evidence.
+/// As [`judge`]. Calls `failed` for a failure, before the second run begins that writes the
+/// evidence.
 #[inline(never)]
 #[doc(hidden)]
 pub fn judge_telling<S: System>(
@@ -159,8 +184,10 @@ pub fn judge_telling<S: System>(
     how: How,
     failed: &dyn Fn(&Ran),
 ) -> Result<Accounted, SettingsError> {
-    let Attempt { came_to, tried, account, cpu_ns_apart, moments, .. } = attempt(&plan, subject, how, None, Box::new(()))?;
-    let (hangs, (failure, wrong_at_ns)) = (matches!(came_to, CameTo::Nothing), came_to.failure(&plan, moments));
+    let Attempt { came_to, tried, account, cpu_ns_apart, moments, .. } =
+        attempt(&plan, subject, how, None, Box::new(()))?;
+    let (hangs, (failure, wrong_at_ns)) =
+        (matches!(came_to, CameTo::Nothing), came_to.failure(&plan, moments));
     let mut ran = Ran { tried, ..Ran::new(plan, how, came_to.outcome(), failure) };
     ran.judged.cpu_ns_apart = cpu_ns_apart;
     let is_repeatable = if hangs {
@@ -177,18 +204,25 @@ pub fn judge_telling<S: System>(
     Ok((ran, account))
 }
 
-/// Runs a plan for an observer and returns the observer. `None` if the run never ended. Nothing is judged.
+/// Runs a plan for an observer and returns the observer. `None` if the run never ended. Nothing is
+/// judged.
 ///
 /// # Errors
 /// If the engine rejects the plan's settings, or this build does not have the arena.
-pub fn watch<S: System, O>(plan: &Arc<Plan>, subject: &S, how: How, observer: O) -> Result<Option<O>, SettingsError>
+pub fn watch<S: System, O>(
+    plan: &Arc<Plan>,
+    subject: &S,
+    how: How,
+    observer: O,
+) -> Result<Option<O>, SettingsError>
 where
     O: Observer<S::Process> + Send + 'static,
 {
     Ok(attempt(plan, subject, how, None, Box::new(observer))?.observer.map(taken_back))
 }
 
-/// An observer that goes to the thread of a run, and comes back. Its type is hidden, so that an attempt is compiled only once.
+/// An observer that goes to the thread of a run, and comes back. Its type is hidden, so that an
+/// attempt is compiled only once.
 pub(super) trait Carried<P: Process>: Observer<P> + Any + Send {}
 
 impl<P: Process, O: Observer<P> + Any + Send> Carried<P> for O {}
@@ -213,7 +247,8 @@ pub struct Probe {
     pub course: Course,
 }
 
-/// Runs a plan once, and gathers no evidence by a second run. Also returns the observer, unless the run hangs.
+/// Runs a plan once, and gathers no evidence by a second run. Also returns the observer, unless the
+/// run hangs.
 pub(super) fn follow<S: System>(
     plan: &Arc<Plan>,
     subject: &S,
@@ -221,11 +256,23 @@ pub(super) fn follow<S: System>(
     steering: Option<Steering>,
     follower: Follower,
 ) -> Result<Followed, SettingsError> {
-    let Attempt { came_to, observer, moments, course, .. } = attempt(plan, subject, how, steering, follower.of_process())?;
+    let Attempt { came_to, observer, moments, course, .. } =
+        attempt(plan, subject, how, steering, follower.of_process())?;
     let (failure, wrong_at_ns) = came_to.failure(plan, moments);
     let (failure, cause) = failure.unzip();
-    let evidence = came_to.caught().into_iter().flat_map(|caught| caught.violation.evidence).map(|said| said.event).collect();
-    let probe = Probe { failure, cause, evidence, failed_at_ns: wrong_at_ns.unwrap_or(u64::MAX).min(course.end_ns), course };
+    let evidence = came_to
+        .caught()
+        .into_iter()
+        .flat_map(|caught| caught.violation.evidence)
+        .map(|said| said.event)
+        .collect();
+    let probe = Probe {
+        failure,
+        cause,
+        evidence,
+        failed_at_ns: wrong_at_ns.unwrap_or(u64::MAX).min(course.end_ns),
+        course,
+    };
     Ok(observer.map(|observer| (probe, observer)))
 }
 
@@ -277,11 +324,18 @@ enum CameTo {
 }
 
 impl CameTo {
-    /// The difference from the plan's expectation, and its time if that is before the end of the run.
-    fn failure(&self, plan: &Plan, Moments { wrong_at_ns, mut excluded }: Moments) -> (Option<(Failure, Cause)>, Option<u64>) {
+    /// The difference from the plan's expectation, and its time if that is before the end of the
+    /// run.
+    fn failure(
+        &self,
+        plan: &Plan,
+        Moments { wrong_at_ns, mut excluded }: Moments,
+    ) -> (Option<(Failure, Cause)>, Option<u64>) {
         let failure = match (self.caught(), self) {
             (Some(caught), _) => verdict::of_violation(&plan.expect, &caught),
-            (None, Self::Outcome(outcome, _)) => verdict::of_sound_run(&plan.expect, outcome.unavailable),
+            (None, Self::Outcome(outcome, _)) => {
+                verdict::of_sound_run(&plan.expect, outcome.unavailable)
+            }
             (None, _) => return (None, None),
         };
         if let (None, Self::Outcome(outcome, _)) = (&failure, self) {
@@ -302,14 +356,19 @@ impl CameTo {
         match self {
             Self::Outcome(outcome, cause) => {
                 let violation = outcome.violation.clone()?;
-                Some(Box::new(Caught { violation, cause: cause.clone().expect("a run states the cause of its violation") }))
+                Some(Box::new(Caught {
+                    violation,
+                    cause: cause.clone().expect("a run states the cause of its violation"),
+                }))
             }
-            Self::Panic(Panic { message, place }) => {
-                Some(Caught::new(Property::Panic, message.clone()).showing(place.clone().map(Symptom::PanicAt)))
-            }
+            Self::Panic(Panic { message, place }) => Some(
+                Caught::new(Property::Panic, message.clone())
+                    .showing(place.clone().map(Symptom::PanicAt)),
+            ),
             Self::Stopped => None,
             Self::Nothing => {
-                let message = format!("the run did not end within {} s of wall time", apart::LIMIT.as_secs());
+                let message =
+                    format!("the run did not end within {} s of wall time", apart::LIMIT.as_secs());
                 Some(Caught::new(Property::Stuck, message))
             }
         }
@@ -322,10 +381,13 @@ impl CameTo {
         }
     }
 
-    /// True if an earlier attempt had the same result. An earlier attempt without an outcome was a panic.
+    /// True if an earlier attempt had the same result. An earlier attempt without an outcome was a
+    /// panic.
     fn is_alike(&self, first: Option<&Outcome>) -> bool {
         match (first, self) {
-            (Some(first), Self::Outcome(second, _)) => first.hash == second.hash && first.events == second.events,
+            (Some(first), Self::Outcome(second, _)) => {
+                first.hash == second.hash && first.events == second.events
+            }
             (None, Self::Panic(_)) => true,
             _ => false,
         }
@@ -368,7 +430,8 @@ impl<S: System> Attempting<'_, S> {
         let Self { plan, subject, how, steering, observer } = self;
         let (plan, subject) = (Arc::clone(plan), subject.clone());
         let ended = apart::apart(apart::LIMIT, move || {
-            let attempt = Attempting { plan: &plan, subject: &subject, how, steering, observer }.here::<A>()?;
+            let attempt = Attempting { plan: &plan, subject: &subject, how, steering, observer }
+                .here::<A>()?;
             Ok(Attempt { cpu_ns_apart: cpu_ns(), ..attempt })
         });
         match ended {
@@ -388,7 +451,8 @@ impl<S: System> Attempting<'_, S> {
         let caught = catch_unwind(AssertUnwindSafe(|| {
             let mut run = start_in::<S, A>(plan, subject, how, &mut *observer)?;
             let stepped = catch_unwind(AssertUnwindSafe(|| {
-                while !run.is_over() && steering.as_mut().is_none_or(|steering| run.steer(steering)) {
+                while !run.is_over() && steering.as_mut().is_none_or(|steering| run.steer(steering))
+                {
                     run.step(&mut *observer);
                 }
             }));
@@ -400,25 +464,38 @@ impl<S: System> Attempting<'_, S> {
             if !run.is_over() {
                 return Ok(Attempt::new(CameTo::Stopped));
             }
-            let excluded = plan.never.iter().map(|mark| (run.excluded_at_ns(*mark), *mark)).collect();
+            let excluded =
+                plan.never.iter().map(|mark| (run.excluded_at_ns(*mark), *mark)).collect();
             let tried = run.tried().clone();
-            let Finished { outcome, cause, wrong_at_ns, account } = run.finish_with_cause(&mut *observer);
+            let Finished { outcome, cause, wrong_at_ns, account } =
+                run.finish_with_cause(&mut *observer);
             let moments = Moments { wrong_at_ns, excluded };
-            Ok::<_, SettingsError>(Attempt { tried, account, moments, ..Attempt::new(CameTo::Outcome(Box::new(outcome), cause)) })
+            Ok::<_, SettingsError>(Attempt {
+                tried,
+                account,
+                moments,
+                ..Attempt::new(CameTo::Outcome(Box::new(outcome), cause))
+            })
         }));
         let attempt = caught.unwrap_or_else(|_| Ok(Attempt::new(CameTo::Panic(Panic::take()))))?;
         Ok(Attempt { observer: Some(observer), course, ..attempt })
     }
 }
 
-/// Runs a failing plan again to write its tape. Its last events end with the wrong answer or the excluded mark, if there is one.
-/// Returns whether the result is the same.
-fn gather<S: System>(judged: &mut Judged, subject: &S, how: How, wrong_at_ns: Option<u64>) -> Result<bool, SettingsError> {
+/// Runs a failing plan again to write its tape. Its last events end with the wrong answer or the
+/// excluded mark, if there is one. Returns whether the result is the same.
+fn gather<S: System>(
+    judged: &mut Judged,
+    subject: &S,
+    how: How,
+    wrong_at_ns: Option<u64>,
+) -> Result<bool, SettingsError> {
     let mut recorder = Recorder::of(&judged.plan, wrong_at_ns);
     if let Some(violation) = judged.outcome.as_ref().and_then(|outcome| outcome.violation.clone()) {
         recorder = recorder.explaining(violation);
     }
-    let Attempt { came_to, observer, cpu_ns_apart, .. } = attempt(&judged.plan, subject, how, None, Box::new(recorder))?;
+    let Attempt { came_to, observer, cpu_ns_apart, .. } =
+        attempt(&judged.plan, subject, how, None, Box::new(recorder))?;
     judged.cpu_ns_apart += cpu_ns_apart;
     if let Some(recorder) = observer.map(taken_back::<Recorder>) {
         judged.tape = recorder.lines().to_vec();
@@ -435,20 +512,22 @@ fn gather<S: System>(judged: &mut Judged, subject: &S, how: How, wrong_at_ns: Op
 
 /// Runs a plan once more. Returns whether the result is the same.
 fn again<S: System>(judged: &mut Judged, subject: &S, how: How) -> Result<bool, SettingsError> {
-    let Attempt { came_to, cpu_ns_apart, .. } = attempt(&judged.plan, subject, how, None, Box::new(()))?;
+    let Attempt { came_to, cpu_ns_apart, .. } =
+        attempt(&judged.plan, subject, how, None, Box::new(()))?;
     judged.cpu_ns_apart += cpu_ns_apart;
     Ok(came_to.is_alike(judged.outcome.as_ref()))
 }
 
-/// Finds the place where two runs of a plan part, after they had different results. It runs the plan twice more, side
-/// by side. The difference replaces any other failure.
+/// Finds the place where two runs of a plan part, after they had different results. It runs the
+/// plan twice more, side by side. The difference replaces any other failure.
 fn compare<S: System>(ran: &mut Ran, subject: &S, how: How) -> Result<(), SettingsError> {
     // Two runs with their own threads cannot be driven step by step.
     let difference = if how.is_apart() {
         let (plan, subject) = (Arc::clone(&ran.judged.plan), subject.clone());
         determinism::compare_apart(move |lines| drop(watch(&plan, &subject, how, lines)))
     } else {
-        let compared = catch_unwind(AssertUnwindSafe(|| determinism::compare(&ran.judged.plan, subject, how)));
+        let compared =
+            catch_unwind(AssertUnwindSafe(|| determinism::compare(&ran.judged.plan, subject, how)));
         let Ok(difference) = compared else {
             let _ = panics::take();
             return Ok(()); // A panic that does not occur every time was already judged as a panic.
@@ -472,7 +551,10 @@ mod tests {
     #[test]
     fn a_run_that_never_ends_is_stuck_whatever_its_file_expects() {
         let caught = CameTo::Nothing.caught().expect("a violation");
-        assert_eq!((caught.cause.property, Verdict::of(caught.violation.property).code()), (Property::Stuck, 16));
+        assert_eq!(
+            (caught.cause.property, Verdict::of(caught.violation.property).code()),
+            (Property::Stuck, 16)
+        );
         for expect in [Expect::Pass, Expect::Stalls] {
             let (failure, cause) = verdict::of_violation(&expect, &caught).expect("a failure");
             assert_eq!(matches!(cause.symptom, Symptom::OtherEnd(..)), expect == Expect::Stalls);

@@ -33,7 +33,8 @@ pub struct Support {
     pub arenas: &'static [ArenaKind],
     /// The faults and conditions that it cannot meet in any arena.
     pub cannot: Vec<Capability>,
-    /// Set if [`MessageKind`](crate::scenario::MessageKind) lists the kinds of its messages. Others are known only when they are sent.
+    /// Set if [`MessageKind`](crate::scenario::MessageKind) lists the kinds of its messages. Others
+    /// are known only when they are sent.
     pub has_listed_kinds: bool,
     /// Set if a run sees its leaders. Otherwise the user's code must report them.
     pub shows_leaders: bool,
@@ -43,15 +44,26 @@ pub struct Support {
 
 impl Default for Support {
     fn default() -> Self {
-        Self { arenas: &ArenaKind::ALL, cannot: Vec::new(), has_listed_kinds: true, shows_leaders: true, surveys_log: true }
+        Self {
+            arenas: &ArenaKind::ALL,
+            cannot: Vec::new(),
+            has_listed_kinds: true,
+            shows_leaders: true,
+            surveys_log: true,
+        }
     }
 }
 
 /// Turns scenarios into plans, and plans into verdicts.
 #[doc(hidden)]
 pub trait AnySystem: Sync {
-    /// Takes the fields that only this system knows out of a scenario's text. Lines and columns stay as they are.
-    fn split(&self, source: &Source, _is_bundled: bool) -> Result<(String, ScenarioExtras), ScenarioError> {
+    /// Takes the fields that only this system knows out of a scenario's text. Lines and columns
+    /// stay as they are.
+    fn split(
+        &self,
+        source: &Source,
+        _is_bundled: bool,
+    ) -> Result<(String, ScenarioExtras), ScenarioError> {
         Ok((source.text.clone(), ScenarioExtras::default()))
     }
 
@@ -60,7 +72,8 @@ pub trait AnySystem: Sync {
         Plan::draw(&named.name, &named.scenario, seed)
     }
 
-    /// Checks that it can run the operations of a record or a script. The list of clients stands at `path`.
+    /// Checks that it can run the operations of a record or a script. The list of clients stands at
+    /// `path`.
     fn admit(&self, _clients: &[Client], _path: &Path) -> Result<(), Invalid> {
         Ok(())
     }
@@ -70,7 +83,8 @@ pub trait AnySystem: Sync {
         Support::default()
     }
 
-    /// Returns whether a plan with the fault `Deploy` runs handles. Otherwise the faults of a deployment are left out.
+    /// Returns whether a plan with the fault `Deploy` runs handles. Otherwise the faults of a
+    /// deployment are left out.
     fn has_handles(&self) -> bool {
         false
     }
@@ -90,11 +104,22 @@ pub trait AnySystem: Sync {
         Property::judged_by(arena.provides())
     }
 
-    /// Runs a plan and judges it. It may call `failed` for a failure whose evidence is still being written.
-    fn judge_with_account(&self, plan: Arc<Plan>, how: How, failed: &dyn Fn(&Ran)) -> Result<Accounted, SettingsError>;
+    /// Runs a plan and judges it. It may call `failed` for a failure whose evidence is still being
+    /// written.
+    fn judge_with_account(
+        &self,
+        plan: Arc<Plan>,
+        how: How,
+        failed: &dyn Fn(&Ran),
+    ) -> Result<Accounted, SettingsError>;
 
     /// The same without the account.
-    fn judge(&self, plan: Arc<Plan>, how: How, failed: &dyn Fn(&Ran)) -> Result<Ran, SettingsError> {
+    fn judge(
+        &self,
+        plan: Arc<Plan>,
+        how: How,
+        failed: &dyn Fn(&Ran),
+    ) -> Result<Ran, SettingsError> {
         Ok(self.judge_with_account(plan, how, failed)?.0)
     }
 
@@ -107,32 +132,56 @@ pub trait AnySystem: Sync {
         follower: Follower,
     ) -> Result<Followed, SettingsError>;
 
-    /// Runs a plan up to the step with an event, and calls `wait` with the names and the process ids of its stopped programs.
-    fn stop_before(&self, _plan: &Arc<Plan>, _event: u64, _wait: fn(&[(String, i32)])) -> Result<(), String> {
-        Err("found a run inside of this process, expected one of programs; start this command in a debugger instead".to_owned())
+    /// Runs a plan up to the step with an event, and calls `wait` with the names and the process
+    /// ids of its stopped programs.
+    fn stop_before(
+        &self,
+        _plan: &Arc<Plan>,
+        _event: u64,
+        _wait: fn(&[(String, i32)]),
+    ) -> Result<(), String> {
+        Err("found a run inside of this process, expected one of programs; start this command in a \
+             debugger instead"
+            .to_owned())
     }
 
     /// Walks the crash points of a run, as [`walk`] does.
-    fn walk(&self, plan: &Arc<Plan>, how: How, part: Part, told: &mut dyn FnMut(u64, &Walk)) -> Result<Walk, SettingsError>;
+    fn walk(
+        &self,
+        plan: &Arc<Plan>,
+        how: How,
+        part: Part,
+        told: &mut dyn FnMut(u64, &Walk),
+    ) -> Result<Walk, SettingsError>;
 }
 
 impl dyn AnySystem + '_ {
     /// Reads a scenario.
-    pub fn read(&self, source: &Source, is_bundled: bool) -> Result<(Named, ScenarioExtras), ScenarioError> {
+    pub fn read(
+        &self,
+        source: &Source,
+        is_bundled: bool,
+    ) -> Result<(Named, ScenarioExtras), ScenarioError> {
         let (text, extras) = self.split(source, is_bundled)?;
         let scenario = Scenario::parse(&source.file, &text)?;
         let locate = |invalid| ScenarioError::locate(&source.file, &text, &invalid);
         let script = Path::new().field("clients").item(0).field("load").item(0);
         self.admit(scenario.script().unwrap_or_default(), &script).map_err(locate)?;
         if self.support().has_listed_kinds {
-            crate::scenario::fault::check_kinds(scenario.faults.iter().map(|fault| &fault.what)).map_err(locate)?;
+            crate::scenario::fault::check_kinds(scenario.faults.iter().map(|fault| &fault.what))
+                .map_err(locate)?;
         }
         Ok((Named { name: source.name.clone(), scenario }, extras))
     }
 }
 
 impl<S: System + Sync> AnySystem for S {
-    fn judge_with_account(&self, plan: Arc<Plan>, how: How, failed: &dyn Fn(&Ran)) -> Result<Accounted, SettingsError> {
+    fn judge_with_account(
+        &self,
+        plan: Arc<Plan>,
+        how: How,
+        failed: &dyn Fn(&Ran),
+    ) -> Result<Accounted, SettingsError> {
         judge_telling(plan, self, how, failed)
     }
 
@@ -146,7 +195,13 @@ impl<S: System + Sync> AnySystem for S {
         follow(plan, self, how, steering, follower)
     }
 
-    fn walk(&self, plan: &Arc<Plan>, how: How, part: Part, told: &mut dyn FnMut(u64, &Walk)) -> Result<Walk, SettingsError> {
+    fn walk(
+        &self,
+        plan: &Arc<Plan>,
+        how: How,
+        part: Part,
+        told: &mut dyn FnMut(u64, &Walk),
+    ) -> Result<Walk, SettingsError> {
         walk(plan, self, how, part, told)
     }
 }

@@ -28,8 +28,8 @@ pub enum Verdict {
     Vacuous,
     /// The result is as expected.
     Pass,
-    /// Permanent faults left no healthy quorum that could have made progress: no failure, and no pass. Several runs get this verdict
-    /// only if none of them passed.
+    /// Permanent faults left no healthy quorum that could have made progress: no failure, and no
+    /// pass. Several runs get this verdict only if none of them passed.
     Unavailable,
 }
 
@@ -102,7 +102,9 @@ impl<'de> Deserialize<'de> for Verdict {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let name = String::deserialize(deserializer)?;
         let verdict = Self::ALL.into_iter().find(|verdict| verdict.name() == name);
-        verdict.ok_or_else(|| D::Error::invalid_value(Unexpected::Str(&name), &"the name of a verdict"))
+        verdict.ok_or_else(|| {
+            D::Error::invalid_value(Unexpected::Str(&name), &"the name of a verdict")
+        })
     }
 }
 
@@ -111,7 +113,8 @@ impl<'de> Deserialize<'de> for Verdict {
 pub struct Failure {
     /// The verdict, which has the exit code.
     pub verdict: Verdict,
-    /// The violated property, or [`Property::Expect`] if the run differs from its file's expectation.
+    /// The violated property, or [`Property::Expect`] if the run differs from its file's
+    /// expectation.
     pub property: Property,
     /// A description in one sentence.
     pub message: String,
@@ -120,7 +123,8 @@ pub struct Failure {
 }
 
 impl Failure {
-    /// The name of what is violated, and the rest of the message. A user's own check has its name in quotes.
+    /// The name of what is violated, and the rest of the message. A user's own check has its name
+    /// in quotes.
     #[doc(hidden)]
     #[must_use]
     pub fn headed(&self) -> (&str, &str) {
@@ -139,7 +143,8 @@ impl Failure {
     }
 }
 
-/// A failure in a few words. Some properties are named after their failure, so "is violated" would say the opposite.
+/// A failure in a few words. Some properties are named after their failure, so "is violated" would
+/// say the opposite.
 #[doc(hidden)]
 #[must_use]
 pub fn headline(property: Property) -> String {
@@ -166,7 +171,8 @@ pub enum Did<'a> {
 
 /// Compares the result of a run with its scenario's expectation. `None` if they agree.
 ///
-/// A run without a healthy quorum does not fail where a pass is expected, because it had no chance to make progress.
+/// A run without a healthy quorum does not fail where a pass is expected, because it had no chance
+/// to make progress.
 #[must_use]
 pub fn against(expect: &Expect, did: Did<'_>) -> Option<Failure> {
     if expect.ends().iter().any(|end| agrees(end, did)) {
@@ -175,12 +181,21 @@ pub fn against(expect: &Expect, did: Did<'_>) -> Option<Failure> {
     let (found, verdict) = match (did, expect) {
         (Did::Violated(found), Expect::Pass | Expect::Progresses | Expect::ServesWithin(_)) => {
             let (property, message) = (found.property, found.message.clone());
-            return Some(Failure { verdict: Verdict::of(property), property, message, evidence: evidence(did) });
+            return Some(Failure {
+                verdict: Verdict::of(property),
+                property,
+                message,
+                evidence: evidence(did),
+            });
         }
         (Did::Nothing, _) => ("a run that passed".to_owned(), missed(expect)),
         (Did::Unavailable, _) => ("a run without a core".to_owned(), missed(expect)),
-        (Did::Violated(violation), Expect::Stalls) => (format!("a violation of {violation}"), missed(expect)),
-        (Did::Violated(violation), _) => (format!("a violation of {violation}"), Verdict::of(violation.property)),
+        (Did::Violated(violation), Expect::Stalls) => {
+            (format!("a violation of {violation}"), missed(expect))
+        }
+        (Did::Violated(violation), _) => {
+            (format!("a violation of {violation}"), Verdict::of(violation.property))
+        }
     };
     let message = format!("found {found}, expected {}", wanted(expect));
     Some(Failure { verdict, property: Property::Expect, message, evidence: evidence(did) })
@@ -188,11 +203,16 @@ pub fn against(expect: &Expect, did: Did<'_>) -> Option<Failure> {
 
 /// As [`against`], for a run with a violation. Also returns the cause of the failure.
 #[doc(hidden)]
-pub fn of_violation(expect: &Expect, Caught { violation, cause }: &Caught) -> Option<(Failure, Cause)> {
+pub fn of_violation(
+    expect: &Expect,
+    Caught { violation, cause }: &Caught,
+) -> Option<(Failure, Cause)> {
     let failure = against(expect, Did::Violated(violation))?;
     let cause = match failure.property == cause.property {
         true => cause.clone(),
-        false => Cause::new(failure.property, Symptom::OtherEnd(Box::new(cause.clone()), wanted(expect))),
+        false => {
+            Cause::new(failure.property, Symptom::OtherEnd(Box::new(cause.clone()), wanted(expect)))
+        }
     };
     Some((failure, cause))
 }
@@ -209,7 +229,12 @@ pub(super) fn of_sound_run(expect: &Expect, is_unavailable: bool) -> Option<(Fai
 pub fn excluded(never: &[Mark], reached: &BTreeMap<Mark, u64>) -> Option<Failure> {
     let mark = never.iter().find(|mark| reached.contains_key(mark))?;
     let message = format!("found {mark}, which the file lists in `never`");
-    Some(Failure { verdict: Verdict::Liveness, property: Property::Expect, message, evidence: Vec::new() })
+    Some(Failure {
+        verdict: Verdict::Liveness,
+        property: Property::Expect,
+        message,
+        evidence: Vec::new(),
+    })
 }
 
 /// True if a run has this expected end.
@@ -288,7 +313,11 @@ mod tests {
         ];
         for (expect, did, wanted) in cases {
             let failure = against(&expect, did);
-            assert_eq!(failure.map(|failure| (failure.verdict.code(), failure.property)), wanted, "{expect:?} {did:?}");
+            assert_eq!(
+                failure.map(|failure| (failure.verdict.code(), failure.property)),
+                wanted,
+                "{expect:?} {did:?}"
+            );
         }
     }
 

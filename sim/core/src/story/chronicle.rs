@@ -1,7 +1,8 @@
-//! The chronicle of a run: its events in words, each with its cause, and its faults and operations among them.
+//! The chronicle of a run: its events in words, each with its cause, and its faults and operations
+//! among them.
 //!
-//! It has the same form for every system. Of a long run it has only the end. Not here: the causes of events that have waited
-//! ([`crate::run::record::causes`]).
+//! It has the same form for every system. Of a long run it has only the end. Not here: the causes
+//! of events that have waited ([`crate::run::record::causes`]).
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -121,27 +122,50 @@ pub struct Chronicle {
 }
 
 impl Chronicle {
-    /// Runs a plan twice. The chronicle ends with the failure, or at an earlier time. `None` if the run hangs.
-    pub fn of(system: &dyn AnySystem, plan: &Arc<Plan>, how: How, until_ns: Option<u64>, with_states: bool) -> Option<Self> {
-        let until_ns = system.probe(plan, how, Steering::default())?.failed_at_ns.min(until_ns.unwrap_or(u64::MAX));
-        let chronicler = Chronicler { until_ns, with_states, clients: Clients::of(plan), ..Chronicler::default() };
+    /// Runs a plan twice. The chronicle ends with the failure, or at an earlier time. `None` if the
+    /// run hangs.
+    pub fn of(
+        system: &dyn AnySystem,
+        plan: &Arc<Plan>,
+        how: How,
+        until_ns: Option<u64>,
+        with_states: bool,
+    ) -> Option<Self> {
+        let until_ns = system
+            .probe(plan, how, Steering::default())?
+            .failed_at_ns
+            .min(until_ns.unwrap_or(u64::MAX));
+        let chronicler = Chronicler {
+            until_ns,
+            with_states,
+            clients: Clients::of(plan),
+            ..Chronicler::default()
+        };
         let (probe, Chronicler { events, skipped, before, .. }) = logs::keeping(false, || {
-            let (probe, chronicler) = system.follow(plan, how, Some(Steering::default()), chronicler.into()).ok()??;
+            let (probe, chronicler) =
+                system.follow(plan, how, Some(Steering::default()), chronicler.into()).ok()??;
             let mut chronicler: Chronicler = taken_back(chronicler);
             chronicler.add_logs();
             Some((probe, chronicler))
         })?;
         let from_ns = events.front().filter(|_| skipped > 0).map_or(0, |(entry, _)| entry.at_ns);
         let operations = &probe.course.operations;
-        let answered = operations.iter().filter(|called| called.outcome.is_some() && called.at_ns < called.ends_ns);
+        let answered = operations
+            .iter()
+            .filter(|called| called.outcome.is_some() && called.at_ns < called.ends_ns);
         let ends = BTreeSet::from_iter(answered.map(|called| called.ends_ns));
         let mut all = ranked(events, &ends);
         let mut add = |rank, at_ns, node, kind, text: String| {
-            all.extend((from_ns..=until_ns).contains(&at_ns).then(|| (rank, Entry::new(at_ns, node, kind, &text), None)));
+            all.extend(
+                (from_ns..=until_ns)
+                    .contains(&at_ns)
+                    .then(|| (rank, Entry::new(at_ns, node, kind, &text), None)),
+            );
         };
         for struck in &probe.course.faults {
             let (fault, node) = (&plan.faults[struck.fault], struck.nodes[0]);
-            let nodes = Vec::from_iter(struck.nodes.iter().map(|node| format!("n{node}"))).join(", ");
+            let nodes =
+                Vec::from_iter(struck.nodes.iter().map(|node| format!("n{node}"))).join(", ");
             add(
                 Rank::Start,
                 struck.at_ns,
@@ -150,15 +174,34 @@ impl Chronicle {
                 format!("FAULT {} hits {nodes}: {}", fault.id, effect(&fault.what)),
             );
             if struck.ends_ns > struck.at_ns {
-                add(Rank::Start, struck.ends_ns, node, Kind::Fault, format!("FAULT {} ends", fault.id));
+                add(
+                    Rank::Start,
+                    struck.ends_ns,
+                    node,
+                    Kind::Fault,
+                    format!("FAULT {} ends", fault.id),
+                );
             }
         }
         for called in operations {
-            let is_next = ends.contains(&called.at_ns) && (called.at_ns < called.ends_ns || called.outcome.is_none());
+            let is_next = ends.contains(&called.at_ns)
+                && (called.at_ns < called.ends_ns || called.outcome.is_none());
             let rank = if is_next { Rank::NextStart } else { Rank::Start };
-            add(rank, called.at_ns, 0, Kind::Operation, format!("c{} begins {}", called.client, called.question));
+            add(
+                rank,
+                called.at_ns,
+                0,
+                Kind::Operation,
+                format!("c{} begins {}", called.client, called.question),
+            );
             if let Some(outcome) = &called.outcome {
-                add(Rank::Outcome, called.ends_ns, 0, Kind::Operation, format!("c{} is done: {outcome}", called.client));
+                add(
+                    Rank::Outcome,
+                    called.ends_ns,
+                    0,
+                    Kind::Operation,
+                    format!("c{} is done: {outcome}", called.client),
+                );
             }
         }
         if probe.cause.as_ref().is_some_and(Cause::is_in_history) {
@@ -166,10 +209,15 @@ impl Chronicle {
             all.retain(|(rank, entry, _)| *rank <= Rank::Outcome || entry.at_ns < until_ns);
         }
         all.sort_by_key(|(rank, entry, _)| (entry.at_ns, *rank));
-        let places = BTreeMap::from_iter(all.iter().enumerate().filter_map(|(at, (_, entry, _))| Some((entry.number?, at))));
+        let places = BTreeMap::from_iter(
+            all.iter().enumerate().filter_map(|(at, (_, entry, _))| Some((entry.number?, at))),
+        );
         let linked = |(at, (rank, entry, cause)): (usize, (Rank, Entry, Option<u64>))| {
-            let cause =
-                if rank == Rank::Outcome { at.checked_sub(1) } else { cause.and_then(|number| places.get(&number).copied()) };
+            let cause = if rank == Rank::Outcome {
+                at.checked_sub(1)
+            } else {
+                cause.and_then(|number| places.get(&number).copied())
+            };
             Entry { cause, ..entry }
         };
         let mut entries = Vec::from_iter(all.into_iter().enumerate().map(linked));
@@ -177,7 +225,14 @@ impl Chronicle {
             entries.iter_mut().for_each(|entry| name_clients(&mut entry.text, plan.nodes + 1));
         }
         mark_late_messages(&mut entries, LATE_FACTOR * plan.network.latency.high.0);
-        Some(Self { entries, skipped, before, probe, is_of_user: system.is_of_user(), has_programs: system.has_programs() })
+        Some(Self {
+            entries,
+            skipped,
+            before,
+            probe,
+            is_of_user: system.is_of_user(),
+            has_programs: system.has_programs(),
+        })
     }
 }
 
@@ -186,7 +241,9 @@ fn name_clients(text: &mut String, host: u64) {
     let mut words = Vec::from_iter(text.splitn(4, ' '));
     let host = format!("n{host}");
     match words[..] {
-        [node, "client", number, rest] if node == host => return *text = format!("c{number} {rest}"),
+        [node, "client", number, rest] if node == host => {
+            return *text = format!("c{number} {rest}");
+        }
         [node, "<-" | "->", ..] if node == host => words[0] = "a client",
         [_, "<-" | "->", node, ..] if node == host => words[2] = "a client",
         _ => return,
@@ -195,7 +252,10 @@ fn name_clients(text: &mut String, host: u64) {
 }
 
 /// Ranks the events. At one of the `ends` of operations, a request begins the next operation.
-fn ranked(events: VecDeque<(Entry, Option<u64>)>, ends: &BTreeSet<u64>) -> Vec<(Rank, Entry, Option<u64>)> {
+fn ranked(
+    events: VecDeque<(Entry, Option<u64>)>,
+    ends: &BTreeSet<u64>,
+) -> Vec<(Rank, Entry, Option<u64>)> {
     let mut next_ns = None;
     let rank = |(entry, cause): (Entry, Option<u64>)| {
         if entry.kind == Kind::Client && cause.is_none() && ends.contains(&entry.at_ns) {
@@ -208,7 +268,10 @@ fn ranked(events: VecDeque<(Entry, Option<u64>)>, ends: &BTreeSet<u64>) -> Vec<(
 
 fn mark_late_messages(entries: &mut [Entry], usual_ns: u64) {
     for at in 0..entries.len() {
-        let Entry { kind: Kind::Received { .. }, cause: Some(sent), at_ns, .. } = entries[at] else { continue };
+        let Entry { kind: Kind::Received { .. }, cause: Some(sent), at_ns, .. } = entries[at]
+        else {
+            continue;
+        };
         let took_ns = at_ns - entries[sent].at_ns;
         if took_ns > usual_ns {
             entries[at].text += &format!(" (sent {} ago)", Nanos(took_ns));
@@ -247,7 +310,9 @@ impl Chronicler {
     fn mark_lost(&mut self, node: u64, loss: &PowerLoss) -> String {
         let lost = self.issued.remove(&node).unwrap_or_default().lost(loss);
         let is_lost = |entry: &Entry| lost.iter().any(|(event, _)| entry.number == Some(*event));
-        for (entry, _) in self.events.iter_mut().rev().filter(|(entry, _)| is_lost(entry)).take(lost.len()) {
+        for (entry, _) in
+            self.events.iter_mut().rev().filter(|(entry, _)| is_lost(entry)).take(lost.len())
+        {
             entry.text += " (never durable)";
             entry.is_mishap = true;
         }
@@ -257,11 +322,15 @@ impl Chronicler {
 
     /// Calls each member by its machine, so that a node has one name.
     fn with_machines(&self, text: String) -> String {
-        self.machines.iter().fold(text, |text, (id, machine)| text.replace(&id.to_string(), &machine.to_string()))
+        self.machines
+            .iter()
+            .fold(text, |text, (id, machine)| text.replace(&id.to_string(), &machine.to_string()))
     }
 
     fn add_logs(&mut self) {
-        for (Origin { node, at_ns }, line) in logs::take().into_iter().filter(|(origin, _)| origin.at_ns <= self.until_ns) {
+        for (Origin { node, at_ns }, line) in
+            logs::take().into_iter().filter(|(origin, _)| origin.at_ns <= self.until_ns)
+        {
             let entry = Entry::new(at_ns, node, Kind::Observed(Gist::Printed), &line);
             self.events.push_back((entry, self.inputs.get(&node).copied()));
         }
@@ -282,7 +351,11 @@ impl<P: Described> Observer<P> for Chronicler {
                 (Kind::Sent { to: to.0, kind: message.label().kind, fate }, decision.or(input))
             }
             WorldEvent::Delivered { from, to, message, sent, copy } => {
-                text = format!("n{to} <- n{from} {}{}", P::message(message), if copy { " (second copy)" } else { "" });
+                text = format!(
+                    "n{to} <- n{from} {}{}",
+                    P::message(message),
+                    if copy { " (second copy)" } else { "" }
+                );
                 (Kind::Received { is_copy: copy }, Some(sent))
             }
             WorldEvent::Dropped { sent, .. } => (Kind::Dropped, Some(sent)),
@@ -295,7 +368,9 @@ impl<P: Described> Observer<P> for Chronicler {
                 (Kind::Asked, Some(sent))
             }
             WorldEvent::Requested { .. } => (Kind::Client, None),
-            WorldEvent::Replied { .. } | WorldEvent::RepliedToNobody { .. } => (Kind::Client, input),
+            WorldEvent::Replied { .. } | WorldEvent::RepliedToNobody { .. } => {
+                (Kind::Client, input)
+            }
             WorldEvent::RequestDropped { sent, .. }
             | WorldEvent::ReplyDelivered { sent, .. }
             | WorldEvent::ReplyDropped { sent, .. } => (Kind::Client, Some(sent)),
@@ -307,8 +382,12 @@ impl<P: Described> Observer<P> for Chronicler {
                 self.disk_ops.insert((node, op.seq), number);
                 (Kind::Disk, input)
             }
-            WorldEvent::DiskDone { op, .. } => (Kind::DiskDone, self.disk_ops.remove(&(node, op.seq))),
-            WorldEvent::Observed { observation, .. } => (Kind::Observed(P::gist(observation)), input),
+            WorldEvent::DiskDone { op, .. } => {
+                (Kind::DiskDone, self.disk_ops.remove(&(node, op.seq)))
+            }
+            WorldEvent::Observed { observation, .. } => {
+                (Kind::Observed(P::gist(observation)), input)
+            }
             WorldEvent::Booted { boot, .. } => {
                 self.issued.entry(node).or_default().booted(boot.number.0);
                 (Kind::Started, None)
@@ -324,23 +403,38 @@ impl<P: Described> Observer<P> for Chronicler {
         };
         match event {
             WorldEvent::Observed { observation, .. } if P::member(observation).is_some() => {
-                self.machines.extend(P::member(observation).filter(|id| id.0 >= DRAWN_ID_MIN).map(|id| (id.0, node)));
+                self.machines.extend(
+                    P::member(observation).filter(|id| id.0 >= DRAWN_ID_MIN).map(|id| (id.0, node)),
+                );
             }
             _ => text = self.with_machines(text),
         }
         if let (Kind::Received { .. } | Kind::Dropped, Some(receiver)) = (kind, other) {
             node = receiver;
         }
-        if matches!(kind, Kind::Received { .. } | Kind::Timer | Kind::Asked | Kind::DiskDone | Kind::Started) {
+        if matches!(
+            kind,
+            Kind::Received { .. } | Kind::Timer | Kind::Asked | Kind::DiskDone | Kind::Started
+        ) {
             self.inputs.insert(node, number);
         }
-        self.events.push_back((Entry { number: Some(number), ..Entry::new(at_ns, node, kind, &text) }, cause));
+        self.events.push_back((
+            Entry { number: Some(number), ..Entry::new(at_ns, node, kind, &text) },
+            cause,
+        ));
         self.in_step += 1;
         if self.events.len() > EVENTS_MAX
             && let Some((Entry { node, kind, .. }, _)) = self.events.pop_front()
         {
             self.skipped += 1;
-            let lasts = matches!(kind, Kind::Observed(gist) if !matches!(gist, Gist::Rare | Gist::Printed | Gist::Routine | Gist::Committed(_) | Gist::Applied(_)));
+            let lasts = matches!(
+                kind,
+                Kind::Observed(gist) if !matches!(
+                    gist,
+                    Gist::Rare | Gist::Printed | Gist::Routine | Gist::Committed(_) |
+                        Gist::Applied(_)
+                )
+            );
             self.before.extend((lasts || kind == Kind::Stopped).then_some((node, kind)));
         }
     }
@@ -352,11 +446,20 @@ impl<P: Described> Observer<P> for Chronicler {
         }
         nodes.each_node(&mut |look| {
             let node = look.node.0;
-            let Some((last, _)) = self.events.iter_mut().rev().take(count).find(|(entry, _)| entry.node == node) else { return };
-            let lines =
-                NodeState { node, status: look.status, view: look.process.and_then(|process| process.view(None)) }.lines();
+            let Some((last, _)) =
+                self.events.iter_mut().rev().take(count).find(|(entry, _)| entry.node == node)
+            else {
+                return;
+            };
+            let lines = NodeState {
+                node,
+                status: look.status,
+                view: look.process.and_then(|process| process.view(None)),
+            }
+            .lines();
             let state = Vec::from_iter(lines.iter().map(|line| cut(line, STATE_MAX))).join("\n");
-            last.state = (self.states.insert(node, state.clone()).as_ref() != Some(&state)).then_some(state);
+            last.state =
+                (self.states.insert(node, state.clone()).as_ref() != Some(&state)).then_some(state);
         });
     }
 }

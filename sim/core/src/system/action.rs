@@ -1,6 +1,7 @@
 //! The parts of a fault that concern a system under test.
 //!
-//! The run carries out each action that needs only an arena. A system gets the others as a [`SystemAction`].
+//! The run carries out each action that needs only an arena. A system gets the others as a
+//! [`SystemAction`].
 //! Not here: the choice between the two (`run::phases::safety`).
 
 use crate::run::faults::actions::{Order, RotPlace, Slip};
@@ -37,7 +38,8 @@ pub struct Rot {
     pub outside_atlas: bool,
 }
 
-/// An action that the run is about to carry out itself. A system may have to save or drop state first.
+/// An action that the run is about to carry out itself. A system may have to save or drop state
+/// first.
 #[derive(Clone, Copy, Debug)]
 pub enum ArenaAction {
     /// The process of this node ends.

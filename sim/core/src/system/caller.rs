@@ -1,6 +1,7 @@
 //! The protocol of a client: the request for an operation, and the meaning of an answer.
 //!
-//! Not here: times, attempts and the history, which are the same for all systems ([`crate::run::clients`]).
+//! Not here: times, attempts and the history, which are the same for all systems
+//! ([`crate::run::clients`]).
 
 use squall_checkers::history::Outcome;
 use squall_raft::types::{LogIndex, NodeId};
@@ -72,9 +73,15 @@ pub enum Next<S: System> {
 #[expect(unused_variables, reason = "the names of a hook's arguments describe them")]
 pub trait Caller<S: System>: Clone + Default {
     /// Begins an operation.
-    fn begin(&mut self, turn: Turn<'_>, operation: &plan::Operation, context: &mut ClientContext<'_, S>) -> Begin<S>;
+    fn begin(
+        &mut self,
+        turn: Turn<'_>,
+        operation: &plan::Operation,
+        context: &mut ClientContext<'_, S>,
+    ) -> Begin<S>;
 
-    /// Interprets an answer to any attempt at the present operation. `asked` is `None` during a preparation.
+    /// Interprets an answer to any attempt at the present operation. `asked` is `None` during a
+    /// preparation.
     fn answered(
         &mut self,
         turn: Turn<'_>,
@@ -88,12 +95,14 @@ pub trait Caller<S: System>: Clone + Default {
         false
     }
 
-    /// The node that gets an attempt, and the time to wait for its answer. By default the lane looks for the leader.
+    /// The node that gets an attempt, and the time to wait for its answer. By default the lane
+    /// looks for the leader.
     fn route(request: &RequestOf<S>, attempt: u64, nodes: &[NodeId]) -> Option<(NodeId, u64)> {
         None
     }
 
-    /// Returns whether an operation may be sent again although an earlier attempt may have had an effect.
+    /// Returns whether an operation may be sent again although an earlier attempt may have had an
+    /// effect.
     fn may_repeat(system: &S, asked: &Asked<S>) -> bool {
         true
     }

@@ -1,7 +1,9 @@
-//! The cause of a failure, stated by the code that finds it. Failures with one cause are probably one bug.
+//! The cause of a failure, stated by the code that finds it. Failures with one cause are probably
+//! one bug.
 //!
-//! Shrinking, hunts and hints decide by the cause, and never search a message. It travels beside the released types, which
-//! cannot gain a field. Not here: the causes of single events ([`crate::run::record`]).
+//! Shrinking, hunts and hints decide by the cause, and never search a message. It travels beside
+//! the released types, which cannot gain a field. Not here: the causes of single events
+//! ([`crate::run::record`]).
 
 use std::fmt;
 
@@ -13,7 +15,8 @@ use super::Template;
 /// The name of the check of the clients' history.
 pub const HISTORY: &str = "history";
 
-/// A failure without everything that differs from run to run. Its text is its name in summaries and in the state of a hunt.
+/// A failure without everything that differs from run to run. Its text is its name in summaries and
+/// in the state of a hunt.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cause {
     /// The violated property.
@@ -102,7 +105,11 @@ impl fmt::Display for Cause {
             Symptom::Unmet(demand) => f.write_str(demand.failure_name()),
             Symptom::WrongAnswer => f.write_str("no order of the operations"),
             Symptom::WrongAnswerTo { operation, by } => {
-                write!(f, "{} gives a wrong answer to {operation}", by.map_or("a node", Answerer::name))
+                write!(
+                    f,
+                    "{} gives a wrong answer to {operation}",
+                    by.map_or("a node", Answerer::name)
+                )
             }
             Symptom::Own(name) => write!(f, "{name:?}"),
             Symptom::PanicAt(place) => write!(f, "at {place}"),
@@ -137,10 +144,13 @@ impl WrongAnswer {
     }
 }
 
-/// The first word of an operation's text, which leaves out its keys and values. A path counts as one word.
+/// The first word of an operation's text, which leaves out its keys and values. A path counts as
+/// one word.
 pub fn name_of(text: &str) -> Option<String> {
     let mut words = text.split(|sign: char| !sign.is_alphabetic() && !matches!(sign, '_' | ':'));
-    words.find_map(|word| Some(word.trim_matches(':')).filter(|word| !word.is_empty())).map(|word| format!("`{word}`"))
+    words
+        .find_map(|word| Some(word.trim_matches(':')).filter(|word| !word.is_empty()))
+        .map(|word| format!("`{word}`"))
 }
 
 /// A violation with its cause. It is boxed, so that a check which finds nothing returns one word.
@@ -156,7 +166,10 @@ impl Caught {
     /// A violation that shows without a check.
     #[cold]
     pub fn new(property: Property, message: String) -> Box<Self> {
-        Box::new(Self { cause: Cause::rule(property, &message), violation: Violation::new(property, message) })
+        Box::new(Self {
+            cause: Cause::rule(property, &message),
+            violation: Violation::new(property, message),
+        })
     }
 
     /// A violation that a check has found. Its message then begins with the name of the check.
@@ -164,7 +177,8 @@ impl Caught {
     pub fn by(check: &str, mut violation: Box<Violation>) -> Box<Self> {
         let check = check.replace('_', "-");
         violation.message = format!("check {check}: {}", violation.message);
-        let cause = Cause { check: Some(check), ..Cause::rule(violation.property, &violation.message) };
+        let cause =
+            Cause { check: Some(check), ..Cause::rule(violation.property, &violation.message) };
         let is_wrong_answer = cause.property == Property::Linearizability && cause.is_in_history();
         Box::new(Self { violation, cause }).showing(is_wrong_answer.then_some(Symptom::WrongAnswer))
     }
@@ -188,20 +202,29 @@ mod tests {
 
     #[test]
     fn no_words_of_a_message_choose_the_check_or_the_symptom() {
-        for message in ["check history: no leader", "found a run that passed", "it stops at lib.rs:7"] {
+        for message in
+            ["check history: no leader", "found a run that passed", "it stops at lib.rs:7"]
+        {
             for property in Property::ALL {
                 let Cause { check, symptom, .. } = cause("own_terms", property, message);
                 assert_eq!(check.as_deref(), Some("own-terms"));
                 assert!(matches!(symptom, Symptom::Rule(_)), "{property}: {message}");
             }
-            assert_eq!(cause(HISTORY, Property::Linearizability, message).symptom, Symptom::WrongAnswer);
+            assert_eq!(
+                cause(HISTORY, Property::Linearizability, message).symptom,
+                Symptom::WrongAnswer
+            );
         }
     }
 
     #[test]
     fn the_name_of_an_operation_has_no_arguments() {
-        let names = ["Add(7)", "\"cas\" k1 2", "Raft::read_with(Lease)", "get: k2", "17"].map(name_of);
-        assert_eq!(names.map(Option::unwrap_or_default), ["`Add`", "`cas`", "`Raft::read_with`", "`get`", ""]);
+        let names =
+            ["Add(7)", "\"cas\" k1 2", "Raft::read_with(Lease)", "get: k2", "17"].map(name_of);
+        assert_eq!(
+            names.map(Option::unwrap_or_default),
+            ["`Add`", "`cas`", "`Raft::read_with`", "`get`", ""]
+        );
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! The words for a process and its events, and the facts by which a trace finds causes.
 //!
-//! Not here: the lines of a trace ([`crate::run::text`]), and the search for causes (`run::record::causes`).
+//! Not here: the lines of a trace ([`crate::run::text`]), and the search for causes
+//! (`run::record::causes`).
 
 use std::fmt;
 
@@ -75,7 +76,8 @@ pub enum Reported {
     Committed(u64),
 }
 
-/// The meaning of an observation for the story of a run and for its picture. Numbers are a term or an index, or both in that order.
+/// The meaning of an observation for the story of a run and for its picture. Numbers are a term or
+/// an index, or both in that order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Gist {
     /// The node has another role.

@@ -1,6 +1,8 @@
-//! A system's own part of a run: it hears what happens, may refuse a step, and states what its cluster can do.
+//! A system's own part of a run: it hears what happens, may refuse a step, and states what its
+//! cluster can do.
 //!
-//! Not here: what a hook may see and do ([`Context`]), and the events of the arena ([`super::Judging`]).
+//! Not here: what a hook may see and do ([`Context`]), and the events of the arena
+//! ([`super::Judging`]).
 
 use squall_checkers::liveness::Demand;
 use squall_checkers::violation::Verdict;
@@ -20,7 +22,8 @@ pub const FIRST_ALARM: u8 = 11;
 pub enum Notice<'a, S: System> {
     /// All nodes and faults have been started. The clients come next.
     Began,
-    /// The arena has taken a step, and the judge has seen everything that the nodes did. See [`Hooks::is_due`].
+    /// The arena has taken a step, and the judge has seen everything that the nodes did. See
+    /// [`Hooks::is_due`].
     Stepped,
     /// The run has acted on that step. Faults are triggered next. See [`Hooks::is_due`].
     Acted,
@@ -52,7 +55,8 @@ pub enum Proposal<'a> {
     DiskFault(NodeId, &'a DiskFault),
     /// Start a node now. The system may change its disk first.
     Start(NodeId),
-    /// Judge a halt, and restart the node. A system refuses if the node is right to stay down, whatever its disk did.
+    /// Judge a halt, and restart the node. A system refuses if the node is right to stay down,
+    /// whatever its disk did.
     Restart(NodeId),
     /// Let the clients of a healed cluster begin no more operations.
     StopClients,
@@ -76,7 +80,8 @@ pub struct Standing {
 /// The records that a system keeps during one run, and the calls that the run makes.
 #[expect(unused_variables, reason = "the names of a hook's arguments describe them")]
 pub trait Hooks<S: System>: Clone {
-    /// Returns whether [`Notice::Stepped`] or [`Notice::Acted`] has any work now. The run asks before each, so this must be cheap.
+    /// Returns whether [`Notice::Stepped`] or [`Notice::Acted`] has any work now. The run asks
+    /// before each, so this must be cheap.
     fn is_due(&self, judge: &S::Judge, now_ns: u64, events: u64) -> bool {
         true
     }
@@ -110,7 +115,8 @@ pub trait Hooks<S: System>: Clone {
         true
     }
 
-    /// A number that grows with each write that the cluster accepts for good, such as its commit index.
+    /// A number that grows with each write that the cluster accepts for good, such as its commit
+    /// index.
     fn progress(&self, cx: &Context<'_, S>) -> u64;
 
     /// Looks at a healed cluster.

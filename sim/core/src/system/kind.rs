@@ -1,6 +1,7 @@
 //! The kinds of systems under test, with the demands, checks and faults that each one has.
 //!
-//! The table in `docs/verdicts.md` is made from this one. Not here: the limits of arenas ([`crate::arena`]).
+//! The table in `docs/verdicts.md` is made from this one. Not here: the limits of arenas
+//! ([`crate::arena`]).
 
 use squall_checkers::violation::Property;
 
@@ -38,19 +39,27 @@ pub struct KindRow {
 
 impl SystemKind {
     /// All kinds, in the order of the manual.
-    pub const ALL: [Self; 5] = [Self::BareNodes, Self::Handles, Self::Raft, Self::Protocol, Self::Programs];
+    pub const ALL: [Self; 5] =
+        [Self::BareNodes, Self::Handles, Self::Raft, Self::Protocol, Self::Programs];
 
     /// Its row of the table.
     #[must_use]
     pub fn row(self) -> KindRow {
         use {Capability as C, Property as P};
 
-        let of_any = &[P::StateMachineSafety, P::Recoverability, P::Linearizability, P::Liveness][..];
-        let of_raft =
-            &[P::ElectionSafety, P::LeaderAppendOnly, P::LogMatching, P::LeaderCompleteness, P::Monotone, P::AcknowledgedDurable]
-                [..];
+        let of_any =
+            &[P::StateMachineSafety, P::Recoverability, P::Linearizability, P::Liveness][..];
+        let of_raft = &[
+            P::ElectionSafety,
+            P::LeaderAppendOnly,
+            P::LogMatching,
+            P::LeaderCompleteness,
+            P::Monotone,
+            P::AcknowledgedDurable,
+        ][..];
         let of_engine = &[P::ExactlyOnce, P::Bounded][..];
-        let of_programs = &[P::ElectionSafety, P::StateMachineSafety, P::Liveness, P::Linearizability][..];
+        let of_programs =
+            &[P::ElectionSafety, P::StateMachineSafety, P::Liveness, P::Linearizability][..];
 
         // These need our engine's files, or do damage that few other systems survive.
         let damage = &[C::LyingFsync, C::BitRot, C::RotAt, C::Misdirection, C::Wipe, C::Slip][..];
@@ -58,7 +67,10 @@ impl SystemKind {
         let deployment = &[C::Deployment][..];
         let of_protocols = &[C::Renewal, C::MessageKinds, C::Garble, C::QuietHealing][..];
 
-        let row = |name, properties: &[&[P]], (checks_outages, judges_serves_within), cannot: &[&[C]]| KindRow {
+        let row = |name,
+                   properties: &[&[P]],
+                   (checks_outages, judges_serves_within),
+                   cannot: &[&[C]]| KindRow {
             name,
             properties: properties.concat(),
             checks_outages,
@@ -67,15 +79,25 @@ impl SystemKind {
         };
         let (stated_bound, usual_bound, no_bound) = ((true, true), (true, false), (false, false));
         match self {
-            Self::BareNodes => row("bare nodes", &[of_raft, of_any, of_engine, &[P::Transport]], stated_bound, &[deployment]),
+            Self::BareNodes => row(
+                "bare nodes",
+                &[of_raft, of_any, of_engine, &[P::Transport]],
+                stated_bound,
+                &[deployment],
+            ),
             Self::Handles => row("handles", &[of_raft, of_any, of_engine], stated_bound, &[]),
             Self::Raft => row("your Raft", &[of_raft, of_any], usual_bound, &[damage, deployment]),
-            Self::Protocol => row("your protocol", &[of_any], no_bound, &[damage, deployment, admin_requests]),
-            Self::Programs => row("programs", &[of_programs], no_bound, &[damage, admin_requests, of_protocols]),
+            Self::Protocol => {
+                row("your protocol", &[of_any], no_bound, &[damage, deployment, admin_requests])
+            }
+            Self::Programs => {
+                row("programs", &[of_programs], no_bound, &[damage, admin_requests, of_protocols])
+            }
         }
     }
 
-    /// Returns whether a run would notice a coverage mark. Those of roles also need a node that reports its role.
+    /// Returns whether a run would notice a coverage mark. Those of roles also need a node that
+    /// reports its role.
     #[must_use]
     pub fn sees(self, mark: Mark) -> bool {
         let is_in = |lists: &[&[Mark]]| lists.iter().any(|list| list.contains(&mark));
@@ -125,8 +147,12 @@ pub(crate) const OF_ROLES: &[Mark] = &[
 ];
 
 /// The marks that need the run's own clients.
-const OF_CLIENTS: &[Mark] =
-    &[Mark::ClientRetried, Mark::ConnectionResetWhileClientsWrote, Mark::LeaderCutWhileClientsWrote, Mark::UnknownOutcome];
+const OF_CLIENTS: &[Mark] = &[
+    Mark::ClientRetried,
+    Mark::ConnectionResetWhileClientsWrote,
+    Mark::LeaderCutWhileClientsWrote,
+    Mark::UnknownOutcome,
+];
 
 /// The marks that follow from the reports of any Raft.
 const OF_RAFT: &[Mark] = &[

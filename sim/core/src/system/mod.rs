@@ -1,11 +1,14 @@
 //! The seam between a run and the system under test.
 //!
-//! A run owns the arena, the faults, the clients and the phases. A [`System`] supplies its processes, the protocol of its clients
-//! ([`Caller`]), an observer with its checks ([`Judging`], [`Check`]), and the words for its events ([`Described`]). A run calls
-//! the system's [`Hooks`] at fixed points. They see a [`Context`], and never the run or its arena.
+//! A run owns the arena, the faults, the clients and the phases. A [`System`] supplies its
+//! processes, the protocol of its clients ([`Caller`]), an observer with its checks ([`Judging`],
+//! [`Check`]), and the words for its events ([`Described`]). A run calls the system's [`Hooks`] at
+//! fixed points. They see a [`Context`], and never the run or its arena.
 //!
-//! The traits are public only because public functions name them. `squall-sim` does not export them, so they may change.
-//! Not here: the systems themselves ([`crate::systems`]), and the trait object that campaigns use ([`crate::runner::system`]).
+//! The traits are public only because public functions name them. `squall-sim` does not export
+//! them, so they may change.
+//! Not here: the systems themselves ([`crate::systems`]), and the trait object that campaigns use
+//! ([`crate::runner::system`]).
 
 mod action;
 mod caller;
@@ -57,12 +60,14 @@ pub type Watcher<'a, S> = dyn Observer<<S as System>::Process> + 'a;
 
 /// An operation in a model's words, after its key.
 pub fn words_of<M: Model>(model: &M, input: &M::Input, output: Option<&M::Output>) -> String {
-    let (key, what) = (model.describe_key(&model.partition_key(input)), model.describe(input, output));
+    let (key, what) =
+        (model.describe_key(&model.partition_key(input)), model.describe(input, output));
     let what = what.trim_end_matches(" -> unknown");
     if key.is_empty() { what.to_owned() } else { format!("{key} {what}") }
 }
 
-/// The observer that belongs to a run. It keeps the run's [`Sight`] up to date, and holds the system's checks.
+/// The observer that belongs to a run. It keeps the run's [`Sight`] up to date, and holds the
+/// system's checks.
 pub trait Judging<P: Process>: Observer<P> + Clone {
     /// The facts that the run needs.
     fn sight(&self) -> &Sight;
@@ -155,7 +160,12 @@ pub trait System: Clone + Send + 'static {
     ///
     /// # Errors
     /// If the system rejects the plan's settings.
-    fn set_up(&self, plan: Arc<Plan>, how: How, arena: Abilities) -> Result<Setup<Self>, SettingsError>;
+    fn set_up(
+        &self,
+        plan: Arc<Plan>,
+        how: How,
+        arena: Abilities,
+    ) -> Result<Setup<Self>, SettingsError>;
 
     /// Does some work in the arena of this name.
     ///
@@ -165,11 +175,16 @@ pub trait System: Clone + Send + 'static {
         work.work::<World<Self::Process>>()
     }
 
-    /// The model with which the clients' history is searched. `None` if [`Self::judge_history`] needs no search.
+    /// The model with which the clients' history is searched. `None` if [`Self::judge_history`]
+    /// needs no search.
     fn spec(&self) -> Option<Self::Spec>;
 
     /// An operation in words, with its answer if there is one.
-    fn operation_words(&self, input: &<Self::Spec as Model>::Input, output: Option<&<Self::Spec as Model>::Output>) -> String;
+    fn operation_words(
+        &self,
+        input: &<Self::Spec as Model>::Input,
+        output: Option<&<Self::Spec as Model>::Output>,
+    ) -> String;
 
     /// Judges the clients' history so far, if there is no model to search with.
     fn judge_history(&self, judge: &Self::Judge, clients: &Clients<Self>) -> Option<WrongAnswer> {

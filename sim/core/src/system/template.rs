@@ -1,14 +1,16 @@
 //! The template of a message: the part that is the same in each run that breaks one rule.
 //!
-//! One check may have many rules, and users' code states its own only as text. Templates tell these rules apart. They know no
-//! word of any message, and are compared only with other templates of the same build.
+//! One check may have many rules, and users' code states its own only as text. Templates tell these
+//! rules apart. They know no word of any message, and are compared only with other templates of the
+//! same build.
 
 use std::fmt;
 
 /// The most characters of a template.
 const LENGTH_MAX: usize = 200;
 
-/// The first line of a message, with `_` for each number, hash, list and quoted name. Brackets with such details are left out.
+/// The first line of a message, with `_` for each number, hash, list and quoted name. Brackets with
+/// such details are left out.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Template(String);
 
@@ -42,7 +44,8 @@ fn masked(message: &str) -> String {
     out.chars().take(LENGTH_MAX).collect()
 }
 
-/// The length of the first part of a text: a quoted name, a bracket with its content, a word, or a single character.
+/// The length of the first part of a text: a quoted name, a bracket with its content, a word, or a
+/// single character.
 fn length(text: &str, first: char) -> usize {
     let end = match first {
         '"' | '`' => text[1..].find(first).map(|at| at + 2),

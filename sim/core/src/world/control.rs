@@ -1,8 +1,8 @@
 //! The caller's operations on a world between two steps: faults, requests, wake-ups.
 //!
-//! Each call takes effect at once, at the virtual time of the last step, so that a fault can occur between any two
-//! events. Faults, requests and wake-ups are events of the trace. A call returns `false` if it changed nothing, for
-//! example because the node is already dead or does not exist.
+//! Each call takes effect at once, at the virtual time of the last step, so that a fault can occur
+//! between any two events. Faults, requests and wake-ups are events of the trace. A call returns
+//! `false` if it changed nothing, for example because the node is already dead or does not exist.
 //!
 //! Not here: the times and targets of faults, which a plan decides.
 
@@ -20,13 +20,15 @@ use crate::entropy::v1::{between, mix};
 use crate::events::What;
 use crate::network::{Link, LinkWeather, Passage};
 
-/// The range of a boot's first clock time. It is drawn per boot, so that a time of one boot has no meaning in another.
+/// The range of a boot's first clock time. It is drawn per boot, so that a time of one boot has no
+/// meaning in another.
 pub(crate) const CLOCK_ORIGIN_NS: (u64, u64) = (1_000_000_000, 1 << 44);
 
 impl<P: Process> World<P> {
     /// Starts a node's process with the present content of its disk. The node must be down.
     pub fn start(&mut self, node: NodeId, observer: &mut impl Observer<P>) -> bool {
-        let Some(at) = self.position(node).filter(|at| self.nodes[*at].status() == Status::Down) else {
+        let Some(at) = self.position(node).filter(|at| self.nodes[*at].status() == Status::Down)
+        else {
             return false;
         };
         let boot = self.next_boot(at);
@@ -44,33 +46,48 @@ impl<P: Process> World<P> {
         let node = &mut self.nodes[at];
         node.boot = BootNumber(node.boot.0 + 1);
         node.device.begin_boot(node.boot.0);
-        let draw = |field: Field| mix(self.boot_key, node.id.0, u64::from(node.boot.0), 0, field as u64);
+        let draw =
+            |field: Field| mix(self.boot_key, node.id.0, u64::from(node.boot.0), 0, field as u64);
         let origin_ns = between(draw(Field::ClockOrigin), CLOCK_ORIGIN_NS.0, CLOCK_ORIGIN_NS.1);
         let origin_ns = origin_ns.saturating_add(node.clock_offset_ns);
         node.clock = Clock::new(self.now_ns, origin_ns, node.clock.rate_ppm());
-        Boot { now: node.clock.local(self.now_ns), entropy: draw(Field::BootEntropy), number: node.boot }
+        Boot {
+            now: node.clock.local(self.now_ns),
+            entropy: draw(Field::BootEntropy),
+            number: node.boot,
+        }
     }
 
     /// Gives a node another configuration from its next start on, for example another version.
-    pub fn reconfigure(&mut self, node: NodeId, config: P::Config, observer: &mut impl Observer<P>) -> bool {
+    pub fn reconfigure(
+        &mut self,
+        node: NodeId,
+        config: P::Config,
+        observer: &mut impl Observer<P>,
+    ) -> bool {
         let Some(at) = self.position(node) else { return false };
         self.nodes[at].config = config;
         self.trace.emit_slowly(self.now_ns, observer, WorldEvent::Reconfigured { node });
         true
     }
 
-    /// Kills a process. Its writes stay in the page cache. A drawn part of its disk operations in flight is still executed.
+    /// Kills a process. Its writes stay in the page cache. A drawn part of its disk operations in
+    /// flight is still executed.
     pub fn kill(&mut self, node: NodeId, observer: &mut impl Observer<P>) -> bool {
         let Some(at) = self.running(node) else { return false };
         let target = &mut self.nodes[at];
         let crash = target.device.crash();
         target.end_boot();
-        self.trace.emit_slowly(self.now_ns, observer, WorldEvent::Killed { node, crash, disk: target.device.disk() });
+        self.trace.emit_slowly(
+            self.now_ns,
+            observer,
+            WorldEvent::Killed { node, crash, disk: target.device.disk() },
+        );
         true
     }
 
-    /// Cuts a node's power: the process ends, and a drawn part of the unsynced changes is lost. This also works for a
-    /// node that is down and has unsynced changes.
+    /// Cuts a node's power: the process ends, and a drawn part of the unsynced changes is lost.
+    /// This also works for a node that is down and has unsynced changes.
     pub fn power_loss(&mut self, node: NodeId, observer: &mut impl Observer<P>) -> bool {
         let Some(at) = self.position(node) else { return false };
         let target = &mut self.nodes[at];
@@ -87,7 +104,12 @@ impl<P: Process> World<P> {
     }
 
     /// Ends a process that asked to halt.
-    pub(super) fn halt(&mut self, at: usize, reason: &'static str, observer: &mut impl Observer<P>) {
+    pub(super) fn halt(
+        &mut self,
+        at: usize,
+        reason: &'static str,
+        observer: &mut impl Observer<P>,
+    ) {
         let node = &mut self.nodes[at];
         let crash = node.device.crash();
         node.end_boot();
@@ -105,7 +127,8 @@ impl<P: Process> World<P> {
         true
     }
 
-    /// Resumes a paused process. It receives all waiting inputs in order, and a timer event if its timer is due.
+    /// Resumes a paused process. It receives all waiting inputs in order, and a timer event if its
+    /// timer is due.
     pub fn resume(&mut self, node: NodeId, observer: &mut impl Observer<P>) -> bool {
         let Some(at) = self.running(node).filter(|at| self.nodes[*at].paused) else {
             return false;
@@ -118,44 +141,65 @@ impl<P: Process> World<P> {
         true
     }
 
-    /// Adds a cut to a directed link, or removes one. Cuts add up: the link works again when all are removed.
-    pub fn set_cut(&mut self, from: NodeId, to: NodeId, cut: bool, observer: &mut impl Observer<P>) -> bool {
+    /// Adds a cut to a directed link, or removes one. Cuts add up: the link works again when all
+    /// are removed.
+    pub fn set_cut(
+        &mut self,
+        from: NodeId,
+        to: NodeId,
+        cut: bool,
+        observer: &mut impl Observer<P>,
+    ) -> bool {
         let Some(at) = self.link_position(from, to) else { return false };
         let link = &mut self.links[at];
         let changed = link.set_cut(cut);
         if changed {
-            self.trace.emit_slowly(self.now_ns, observer, WorldEvent::CutChanged { from, to, cuts: link.cuts() });
+            self.trace.emit_slowly(
+                self.now_ns,
+                observer,
+                WorldEvent::CutChanged { from, to, cuts: link.cuts() },
+            );
         }
         changed
     }
 
-    /// Resets the connections between two running nodes. Messages in flight between them are lost, in both directions.
-    /// Later messages do not queue behind them. Inputs that wait at a paused node have arrived and are kept.
+    /// Resets the connections between two running nodes. Messages in flight between them are lost,
+    /// in both directions. Later messages do not queue behind them. Inputs that wait at a paused
+    /// node have arrived and are kept.
     pub fn reset(&mut self, one: NodeId, other: NodeId, observer: &mut impl Observer<P>) -> bool {
-        let (Some(a), Some(b)) = (self.running(one), self.running(other).filter(|_| one != other)) else {
+        let (Some(a), Some(b)) = (self.running(one), self.running(other).filter(|_| one != other))
+        else {
             return false;
         };
         self.reset_links(a, b, observer);
         true
     }
 
-    /// Resets the links between the nodes at two positions. Links keep their queues while a node is down.
+    /// Resets the links between the nodes at two positions. Links keep their queues while a node is
+    /// down.
     fn reset_links(&mut self, a: usize, b: usize, observer: &mut impl Observer<P>) {
         let (one, other) = (self.nodes[a].id, self.nodes[b].id);
         let ways = [a * self.nodes.len() + b, b * self.nodes.len() + a];
-        let way = |packet: &Packet<P::Message>| packet.from as usize * self.nodes.len() + packet.to as usize;
-        let is_lost =
-            |packet: &&Packet<P::Message>| ways.contains(&way(packet)) && !self.links[way(packet)].went_down_with(packet.sent());
+        let way = |packet: &Packet<P::Message>| {
+            packet.from as usize * self.nodes.len() + packet.to as usize
+        };
+        let is_lost = |packet: &&Packet<P::Message>| {
+            ways.contains(&way(packet)) && !self.links[way(packet)].went_down_with(packet.sent())
+        };
         let in_flight = self.packets.values().filter(is_lost).count() as u64;
-        let number = self.trace.emit_slowly(self.now_ns, observer, WorldEvent::ConnectionReset { one, other, in_flight });
+        let number = self.trace.emit_slowly(
+            self.now_ns,
+            observer,
+            WorldEvent::ConnectionReset { one, other, in_flight },
+        );
         for way in ways {
             self.links[way].reset(number);
         }
     }
 
-    /// Shortens delays that reach beyond a time. Connections that would still carry messages or requests after it are
-    /// reset. A disk operation that would end after it is rescheduled as if it began now. Fates that still wait for a
-    /// message are dropped.
+    /// Shortens delays that reach beyond a time. Connections that would still carry messages or
+    /// requests after it are reset. A disk operation that would end after it is rescheduled as if
+    /// it began now. Fates that still wait for a message are dropped.
     pub fn cut_short(&mut self, until_ns: u64, observer: &mut impl Observer<P>) {
         self.links.iter_mut().for_each(Link::clear_traps);
         let count = self.nodes.len();
@@ -172,13 +216,21 @@ impl<P: Process> World<P> {
         }
         // Late answers do no harm, so the links to clients stay as they are.
         let next = self.trace.events() + 1;
-        for links in self.client_links.iter_mut().filter(|links| links.to_node.is_idle_from_ns() > until_ns) {
+        for links in
+            self.client_links.iter_mut().filter(|links| links.to_node.is_idle_from_ns() > until_ns)
+        {
             links.to_node.reset(next);
         }
     }
 
     /// Adds a cut to both links between a client and a node, or removes one.
-    pub fn set_client_cut(&mut self, client: ClientId, node: NodeId, cut: bool, observer: &mut impl Observer<P>) -> bool {
+    pub fn set_client_cut(
+        &mut self,
+        client: ClientId,
+        node: NodeId,
+        cut: bool,
+        observer: &mut impl Observer<P>,
+    ) -> bool {
         let Some(at) = self.client_link_position(client, node) else { return false };
         let links = &mut self.client_links[at];
         let changed = links.to_node.set_cut(cut) && links.to_client.set_cut(cut);
@@ -190,15 +242,31 @@ impl<P: Process> World<P> {
     }
 
     /// Changes the weather of a directed link for messages sent from now on.
-    pub fn set_link_weather(&mut self, from: NodeId, to: NodeId, weather: LinkWeather, observer: &mut impl Observer<P>) -> bool {
+    pub fn set_link_weather(
+        &mut self,
+        from: NodeId,
+        to: NodeId,
+        weather: LinkWeather,
+        observer: &mut impl Observer<P>,
+    ) -> bool {
         let Some(at) = self.link_position(from, to) else { return false };
         self.links[at].set_weather(weather);
-        self.trace.emit_slowly(self.now_ns, observer, WorldEvent::LinkWeatherSet { from, to, weather });
+        self.trace.emit_slowly(
+            self.now_ns,
+            observer,
+            WorldEvent::LinkWeatherSet { from, to, weather },
+        );
         true
     }
 
-    /// Changes the weather of all links of a client, in both directions, for messages sent from now on.
-    pub fn set_client_weather(&mut self, client: ClientId, weather: LinkWeather, observer: &mut impl Observer<P>) -> bool {
+    /// Changes the weather of all links of a client, in both directions, for messages sent from now
+    /// on.
+    pub fn set_client_weather(
+        &mut self,
+        client: ClientId,
+        weather: LinkWeather,
+        observer: &mut impl Observer<P>,
+    ) -> bool {
         let nodes = self.nodes.len();
         let Some(mine) = self.client_links.chunks_mut(nodes.max(1)).nth(client.0 as usize) else {
             return false;
@@ -207,12 +275,21 @@ impl<P: Process> World<P> {
             links.to_node.set_weather(weather);
             links.to_client.set_weather(weather);
         }
-        self.trace.emit_slowly(self.now_ns, observer, WorldEvent::ClientWeatherSet { client, weather });
+        self.trace.emit_slowly(
+            self.now_ns,
+            observer,
+            WorldEvent::ClientWeatherSet { client, weather },
+        );
         true
     }
 
     /// Changes the speed of a disk from its next operation on. A stall begins or ends at once.
-    pub fn set_disk_weather(&mut self, node: NodeId, weather: DiskWeather, observer: &mut impl Observer<P>) -> bool {
+    pub fn set_disk_weather(
+        &mut self,
+        node: NodeId,
+        weather: DiskWeather,
+        observer: &mut impl Observer<P>,
+    ) -> bool {
         let Some(at) = self.position(node) else { return false };
         let anew = self.nodes[at].device.set_weather(weather);
         self.trace.emit_slowly(self.now_ns, observer, WorldEvent::DiskWeatherSet { node, weather });
@@ -222,9 +299,9 @@ impl<P: Process> World<P> {
         true
     }
 
-    /// Injects a disk fault under an id, by which [`Self::relieve`] can clear it. A fault that is not `allowed` is only
-    /// reported as suppressed. Returns `None` if there is no such node. [`DiskFault::Wipe`] works only while the node is
-    /// down.
+    /// Injects a disk fault under an id, by which [`Self::relieve`] can clear it. A fault that is
+    /// not `allowed` is only reported as suppressed. Returns `None` if there is no such node.
+    /// [`DiskFault::Wipe`] works only while the node is down.
     pub fn inflict(
         &mut self,
         node: NodeId,
@@ -237,7 +314,8 @@ impl<P: Process> World<P> {
         let target = &mut self.nodes[at];
         let dealt = if !allowed {
             FaultOutcome::Suppressed
-        } else if matches!(fault, DiskFault::Wipe | DiskFault::Replace) && target.process.is_some() {
+        } else if matches!(fault, DiskFault::Wipe | DiskFault::Replace) && target.process.is_some()
+        {
             FaultOutcome::Nothing
         } else {
             target.device.inflict(id, fault)
@@ -249,7 +327,9 @@ impl<P: Process> World<P> {
 
     /// Gives a node that is down the files of another disk. False if it runs.
     pub fn put_folder(&mut self, node: NodeId, folder: Disk) -> bool {
-        let Some(at) = self.position(node).filter(|at| self.nodes[*at].process.is_none()) else { return false };
+        let Some(at) = self.position(node).filter(|at| self.nodes[*at].process.is_none()) else {
+            return false;
+        };
         self.nodes[at].device.put_folder(folder);
         true
     }
@@ -264,24 +344,30 @@ impl<P: Process> World<P> {
         ended
     }
 
-    /// Requests [`Step::AtDiskOp`](super::Step::AtDiskOp) once, before the `nth` disk operation of a node's current boot
-    /// completes. The request itself is not an event of the trace.
+    /// Requests [`Step::AtDiskOp`](super::Step::AtDiskOp) once, before the `nth` disk operation of
+    /// a node's current boot completes. The request itself is not an event of the trace.
     pub fn break_before_disk_op(&mut self, node: NodeId, nth: Option<u64>) -> bool {
         let Some(at) = self.running(node) else { return false };
         self.nodes[at].device.break_before(nth);
         true
     }
 
-    /// Decides whether a crash before the next completion still executes that disk operation. Without this call it is drawn.
+    /// Decides whether a crash before the next completion still executes that disk operation.
+    /// Without this call it is drawn.
     pub fn decide_crash(&mut self, node: NodeId, executed: bool) -> bool {
         let Some(at) = self.running(node) else { return false };
         self.nodes[at].device.decide_crash(executed);
         true
     }
 
-    /// Changes the rate of a clock. The rate survives restarts. With 0 the clock stands still. Other rates outside 800,000 to
-    /// 1,200,000 ppm are refused.
-    pub fn set_clock_rate(&mut self, node: NodeId, rate_ppm: u32, observer: &mut impl Observer<P>) -> bool {
+    /// Changes the rate of a clock. The rate survives restarts. With 0 the clock stands still.
+    /// Other rates outside 800,000 to 1,200,000 ppm are refused.
+    pub fn set_clock_rate(
+        &mut self,
+        node: NodeId,
+        rate_ppm: u32,
+        observer: &mut impl Observer<P>,
+    ) -> bool {
         if rate_ppm > 0 && !(RATE_PPM_MIN..=RATE_PPM_MAX).contains(&rate_ppm) {
             return false;
         }
@@ -293,7 +379,12 @@ impl<P: Process> World<P> {
     }
 
     /// Moves a running node's clock forward. A backward jump would not be monotonic.
-    pub fn shift_clock(&mut self, node: NodeId, by_ns: u64, observer: &mut impl Observer<P>) -> bool {
+    pub fn shift_clock(
+        &mut self,
+        node: NodeId,
+        by_ns: u64,
+        observer: &mut impl Observer<P>,
+    ) -> bool {
         let Some(at) = self.running(node) else { return false };
         self.nodes[at].clock.shift(self.now_ns, by_ns);
         self.trace.emit_slowly(self.now_ns, observer, WorldEvent::ClockShifted { node, by_ns });
@@ -302,14 +393,24 @@ impl<P: Process> World<P> {
     }
 
     /// Sets an offset that is added to the first clock time at each later start.
-    pub fn set_clock_offset(&mut self, node: NodeId, offset_ns: u64, observer: &mut impl Observer<P>) -> bool {
+    pub fn set_clock_offset(
+        &mut self,
+        node: NodeId,
+        offset_ns: u64,
+        observer: &mut impl Observer<P>,
+    ) -> bool {
         let Some(at) = self.position(node) else { return false };
         self.nodes[at].clock_offset_ns = offset_ns;
-        self.trace.emit_slowly(self.now_ns, observer, WorldEvent::ClockOffsetSet { node, offset_ns });
+        self.trace.emit_slowly(
+            self.now_ns,
+            observer,
+            WorldEvent::ClockOffsetSet { node, offset_ns },
+        );
         true
     }
 
-    /// Arms the timer again after a clock change, because the same deadline now has another world time.
+    /// Arms the timer again after a clock change, because the same deadline now has another world
+    /// time.
     fn rearm(&mut self, at: usize) {
         self.nodes[at].timer = None;
         if !self.nodes[at].paused {
@@ -318,13 +419,20 @@ impl<P: Process> World<P> {
     }
 
     /// Sends a message for a node without its process, as the kernel of a machine does.
-    pub(crate) fn send_for(&mut self, from: NodeId, to: NodeId, message: P::Message, observer: &mut impl Observer<P>) {
+    pub(crate) fn send_for(
+        &mut self,
+        from: NodeId,
+        to: NodeId,
+        message: P::Message,
+        observer: &mut impl Observer<P>,
+    ) {
         if let Some(at) = self.position(from) {
             self.send(at, to, message, observer);
         }
     }
 
-    /// Sends a client's request to a node. Answers come back as [`Step::Reply`](super::Step::Reply): none, one, or several.
+    /// Sends a client's request to a node. Answers come back as
+    /// [`Step::Reply`](super::Step::Reply): none, one, or several.
     pub fn request(
         &mut self,
         client: ClientId,
@@ -335,7 +443,8 @@ impl<P: Process> World<P> {
     ) -> bool {
         let Some(at) = self.client_link_position(client, to) else { return false };
         self.counters.requests += 1;
-        let Passage { fate, due_ns, tie, copy_due_ns } = self.client_links[at].to_node.send(self.now_ns, Lane::Control);
+        let Passage { fate, due_ns, tie, copy_due_ns } =
+            self.client_links[at].to_node.send(self.now_ns, Lane::Control);
         let event = WorldEvent::Requested { client, handle, to, request: &request, fate, due_ns };
         let sent = self.trace.emit(self.now_ns, observer, event);
         if !fate.arrives() {
@@ -351,7 +460,8 @@ impl<P: Process> World<P> {
         true
     }
 
-    /// Requests [`Step::External`](super::Step::External) at a time, or at once if that time has passed.
+    /// Requests [`Step::External`](super::Step::External) at a time, or at once if that time has
+    /// passed.
     pub fn wake_at(&mut self, at_ns: u64, token: u64, observer: &mut impl Observer<P>) {
         let at_ns = at_ns.max(self.now_ns);
         self.trace.emit(self.now_ns, observer, WorldEvent::WakeSet { at_ns, token });

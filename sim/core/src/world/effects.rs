@@ -1,7 +1,8 @@
-//! Carries out the effects of a process: messages, disk operations, replies, observations and its halt.
+//! Carries out the effects of a process: messages, disk operations, replies, observations and its
+//! halt.
 //!
-//! Effects are carried out in the order in which they were pushed. Then the timer is armed again if the process has an
-//! earlier deadline than the armed one.
+//! Effects are carried out in the order in which they were pushed. Then the timer is armed again if
+//! the process has an earlier deadline than the armed one.
 //!
 //! Not here: the inputs of a process (`arrivals`).
 
@@ -20,7 +21,12 @@ use crate::network::{Fate, Passage};
 impl<P: Process> World<P> {
     /// Hands an input to a process and carries out the resulting effects. The node must be up.
     #[inline(always)]
-    pub(super) fn step_node(&mut self, at: usize, input: Input<P>, observer: &mut impl Observer<P>) {
+    pub(super) fn step_node(
+        &mut self,
+        at: usize,
+        input: Input<P>,
+        observer: &mut impl Observer<P>,
+    ) {
         let node = &mut self.nodes[at];
         let now = node.clock.local(self.now_ns);
         if let Some(process) = &mut node.process {
@@ -42,7 +48,8 @@ impl<P: Process> World<P> {
                 Effect::Disk { op, what } => self.start_disk_op(at, op, what, observer),
                 Effect::Reply { to, reply } => self.reply(at, to, reply, observer),
                 Effect::Observe(observation) => {
-                    let event = WorldEvent::Observed { node: self.nodes[at].id, observation: &observation };
+                    let event =
+                        WorldEvent::Observed { node: self.nodes[at].id, observation: &observation };
                     self.trace.emit(self.now_ns, observer, event);
                 }
                 Effect::Halt { reason } => {
@@ -54,7 +61,13 @@ impl<P: Process> World<P> {
         self.effects = effects;
     }
 
-    pub(super) fn send(&mut self, from: usize, to: NodeId, message: P::Message, observer: &mut impl Observer<P>) {
+    pub(super) fn send(
+        &mut self,
+        from: usize,
+        to: NodeId,
+        message: P::Message,
+        observer: &mut impl Observer<P>,
+    ) {
         self.counters.messages += 1;
         let from_id = self.nodes[from].id;
         let Some(receiver) = self.position(to) else {
@@ -78,21 +91,46 @@ impl<P: Process> World<P> {
             self.send_copy(from, receiver, sent, &message, copy_due_ns, tie);
         }
         let (from, to) = (index(from), index(receiver));
-        let slot = self.packets.insert_with(|| Packet { from, to, sending: sending(sent, false), message });
+        let slot = self.packets.insert_with(|| Packet {
+            from,
+            to,
+            sending: sending(sent, false),
+            message,
+        });
         self.queue.push(due_ns, tie, What::Deliver(slot));
     }
 
     #[cold]
-    pub(super) fn send_copy(&mut self, from: usize, to: usize, sent: u64, message: &P::Message, due_ns: u64, tie: u64) {
-        let packet = Packet { from: index(from), to: index(to), sending: sending(sent, true), message: message.clone() };
+    pub(super) fn send_copy(
+        &mut self,
+        from: usize,
+        to: usize,
+        sent: u64,
+        message: &P::Message,
+        due_ns: u64,
+        tie: u64,
+    ) {
+        let packet = Packet {
+            from: index(from),
+            to: index(to),
+            sending: sending(sent, true),
+            message: message.clone(),
+        };
         let slot = self.packets.insert(packet);
         self.queue.push(due_ns, tie, What::Deliver(slot));
     }
 
     #[cold]
-    fn send_to_nobody(&mut self, from: NodeId, to: NodeId, message: &P::Message, observer: &mut impl Observer<P>) {
+    fn send_to_nobody(
+        &mut self,
+        from: NodeId,
+        to: NodeId,
+        message: &P::Message,
+        observer: &mut impl Observer<P>,
+    ) {
         self.counters.undeliverable += 1;
-        let event = WorldEvent::Sent { from, to, message, fate: Fate::default(), due_ns: self.now_ns };
+        let event =
+            WorldEvent::Sent { from, to, message, fate: Fate::default(), due_ns: self.now_ns };
         let sent = self.trace.emit(self.now_ns, observer, event);
         let event = WorldEvent::Dropped { from, to, message, sent, why: DropReason::NoSuchNode };
         self.trace.emit_slowly(self.now_ns, observer, event);
@@ -106,7 +144,13 @@ impl<P: Process> World<P> {
         self.counters.duplicated += u64::from(fate.copy_delay_ns.is_some());
     }
 
-    fn start_disk_op(&mut self, at: usize, op: OpId, what: DiskOp, observer: &mut impl Observer<P>) {
+    fn start_disk_op(
+        &mut self,
+        at: usize,
+        op: OpId,
+        what: DiskOp,
+        observer: &mut impl Observer<P>,
+    ) {
         let node = &mut self.nodes[at];
         let event = WorldEvent::DiskStarted { node: node.id, op, what: &what };
         self.trace.emit(self.now_ns, observer, event);
@@ -124,13 +168,23 @@ impl<P: Process> World<P> {
         });
     }
 
-    fn reply(&mut self, at: usize, id: RequestId, reply: P::Reply, observer: &mut impl Observer<P>) {
+    fn reply(
+        &mut self,
+        at: usize,
+        id: RequestId,
+        reply: P::Reply,
+        observer: &mut impl Observer<P>,
+    ) {
         let node = &mut self.nodes[at];
         let from = node.id;
         match node.close(id) {
             Some((client, handle)) => self.send_reply(at, client, handle, reply, observer),
             None => {
-                self.trace.emit_slowly(self.now_ns, observer, WorldEvent::RepliedToNobody { from, id, reply: &reply });
+                self.trace.emit_slowly(
+                    self.now_ns,
+                    observer,
+                    WorldEvent::RepliedToNobody { from, id, reply: &reply },
+                );
             }
         }
     }
@@ -145,7 +199,8 @@ impl<P: Process> World<P> {
     ) {
         let from = self.nodes[at].id;
         let link = client.0 as usize * self.nodes.len() + at;
-        let Passage { fate, due_ns, tie, copy_due_ns } = self.client_links[link].to_client.send(self.now_ns, Lane::Control);
+        let Passage { fate, due_ns, tie, copy_due_ns } =
+            self.client_links[link].to_client.send(self.now_ns, Lane::Control);
         let event = WorldEvent::Replied { client, handle, from, reply: &reply, fate, due_ns };
         let sent = self.trace.emit(self.now_ns, observer, event);
         if !fate.arrives() {
@@ -161,7 +216,8 @@ impl<P: Process> World<P> {
 
     /// Ensures that a timer event is queued no later than the process's deadline.
     ///
-    /// A deadline that moved to a later time costs nothing: the queued event checks the deadline when it is due.
+    /// A deadline that moved to a later time costs nothing: the queued event checks the deadline
+    /// when it is due.
     #[inline]
     pub(super) fn arm(&mut self, at: usize) {
         let node = &self.nodes[at];

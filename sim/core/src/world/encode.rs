@@ -1,8 +1,8 @@
 //! The canonical encoding of events for the trace hash.
 //!
-//! Each record begins with one word that holds the tag and the two parties. Parties that are too large for it follow in
-//! words of their own under another tag, so that no two events have the same encoding. A delivery refers to its message
-//! by the number of the sending event.
+//! Each record begins with one word that holds the tag and the two parties. Parties that are too
+//! large for it follow in words of their own under another tag, so that no two events have the same
+//! encoding. A delivery refers to its message by the number of the sending event.
 //!
 //! Tags are part of every recorded seed: never renumber.
 //! Not here: when events are folded (`trace`).
@@ -37,7 +37,10 @@ fn client<S: Sink>(sink: &mut S, tag: u64, client: ClientId, node: NodeId, handl
 #[inline]
 fn encode_fate<S: Sink>(sink: &mut S, fate: &Fate) {
     let copied = u64::from(fate.copy_delay_ns.is_some());
-    let flags = u64::from(fate.cut) | u64::from(fate.lost) << 1 | u64::from(fate.reordered) << 2 | copied << 3;
+    let flags = u64::from(fate.cut)
+        | u64::from(fate.lost) << 1
+        | u64::from(fate.reordered) << 2
+        | copied << 3;
     tagged(sink, flags, fate.delay_ns);
     if let Some(delay_ns) = fate.copy_delay_ns {
         sink.u64(delay_ns);
@@ -103,12 +106,16 @@ impl<P: Process> WorldEvent<'_, P> {
             Self::Booted { node: at, boot } => {
                 rare(sink, 11, at.0, &[boot.now.0, boot.entropy, u64::from(boot.number.0)]);
             }
-            Self::Killed { node: at, crash, disk: _ } => rare(sink, 12, at.0, &[crash.in_flight, crash.executed]),
+            Self::Killed { node: at, crash, disk: _ } => {
+                rare(sink, 12, at.0, &[crash.in_flight, crash.executed])
+            }
             Self::PowerLost { node: at, crash, loss, disk: _ } => {
                 rare(sink, 13, at.0, &[crash.in_flight, crash.executed]);
                 encode_loss(sink, loss);
             }
-            Self::Halted { node: at, reason, crash, disk: _ } => encode_halt(sink, *at, reason, crash),
+            Self::Halted { node: at, reason, crash, disk: _ } => {
+                encode_halt(sink, *at, reason, crash)
+            }
             Self::Paused { node: at } => rare(sink, 15, at.0, &[]),
             Self::Resumed { node: at, waiting } => rare(sink, 16, at.0, &[*waiting]),
             Self::Dropped { from, to, sent, why, message: _ } => {
@@ -124,11 +131,15 @@ impl<P: Process> WorldEvent<'_, P> {
             Self::ReplyDropped { client: who, handle, from, sent } => {
                 rare_client(sink, 38, (*who, *from, *handle), &[*sent]);
             }
-            Self::CutChanged { from, to, cuts } => rare_pair(sink, 48, (from.0, to.0), &[u64::from(*cuts)]),
+            Self::CutChanged { from, to, cuts } => {
+                rare_pair(sink, 48, (from.0, to.0), &[u64::from(*cuts)])
+            }
             Self::ClientCutChanged { client: who, node, cuts } => {
                 rare_pair(sink, 49, (u64::from(who.0), node.0), &[u64::from(*cuts)]);
             }
-            Self::LinkWeatherSet { from, to, weather } => rare_pair(sink, 50, (from.0, to.0), &link_weather(weather)),
+            Self::LinkWeatherSet { from, to, weather } => {
+                rare_pair(sink, 50, (from.0, to.0), &link_weather(weather))
+            }
             Self::ClientWeatherSet { client: who, weather } => {
                 rare_pair(sink, 51, (u64::from(who.0), 0), &link_weather(weather));
             }
@@ -136,12 +147,18 @@ impl<P: Process> WorldEvent<'_, P> {
                 rare(sink, 52, at.0, &[]);
                 encode_disk_weather(sink, weather);
             }
-            Self::ClockRateSet { node: at, rate_ppm } => rare(sink, 53, at.0, &[u64::from(*rate_ppm)]),
+            Self::ClockRateSet { node: at, rate_ppm } => {
+                rare(sink, 53, at.0, &[u64::from(*rate_ppm)])
+            }
             Self::ClockShifted { node: at, by_ns } => rare(sink, 54, at.0, &[*by_ns]),
             Self::ClockOffsetSet { node: at, offset_ns } => rare(sink, 55, at.0, &[*offset_ns]),
             Self::Reconfigured { node: at } => rare(sink, 58, at.0, &[]),
-            Self::ConnectionReset { one, other, in_flight } => rare_pair(sink, 59, (one.0, other.0), &[*in_flight]),
-            Self::DiskTouched { node: at, op, touch } => rare_pair(sink, 60, (at.0, op.seq), &[touch_word(*touch)]),
+            Self::ConnectionReset { one, other, in_flight } => {
+                rare_pair(sink, 59, (one.0, other.0), &[*in_flight])
+            }
+            Self::DiskTouched { node: at, op, touch } => {
+                rare_pair(sink, 60, (at.0, op.seq), &[touch_word(*touch)])
+            }
             Self::DiskFaulted { node: at, id, fault, dealt, disk: _ } => {
                 rare_pair(sink, 61, (at.0, u64::from(*id)), &fault_words(fault));
                 dealt_words(*dealt).into_iter().for_each(|word| sink.u64(word));
@@ -151,7 +168,8 @@ impl<P: Process> WorldEvent<'_, P> {
     }
 }
 
-/// Encodes a rare event. It is never inlined, so that its code does not slow down the frequent events.
+/// Encodes a rare event. It is never inlined, so that its code does not slow down the frequent
+/// events.
 #[cold]
 #[inline(never)]
 fn rare<S: Sink>(sink: &mut S, tag: u64, party: u64, words: &[u64]) {
@@ -170,7 +188,12 @@ fn rare_pair<S: Sink>(sink: &mut S, tag: u64, (one, other): (u64, u64), words: &
 /// Like [`rare`], with a client, a node and the client's handle for a request.
 #[cold]
 #[inline(never)]
-fn rare_client<S: Sink>(sink: &mut S, tag: u64, (who, node, handle): (ClientId, NodeId, RequestHandle), words: &[u64]) {
+fn rare_client<S: Sink>(
+    sink: &mut S,
+    tag: u64,
+    (who, node, handle): (ClientId, NodeId, RequestHandle),
+    words: &[u64],
+) {
     client(sink, tag, who, node, handle);
     words.iter().for_each(|word| sink.u64(*word));
 }
@@ -197,11 +220,15 @@ fn encode_loss<S: Sink>(sink: &mut S, loss: &PowerLoss) {
             WriteFate::Sectors { kept, of, garbage: _ } => (4, kept, of),
             WriteFate::Cut { kept } => (3, kept, 0),
         };
-        [u64::from(stamp.boot), stamp.ordinal, tag, kept, of].into_iter().for_each(|word| sink.u64(word));
+        [u64::from(stamp.boot), stamp.ordinal, tag, kept, of]
+            .into_iter()
+            .for_each(|word| sink.u64(word));
     }
     sink.u64(loss.changes.len() as u64);
     for (stamp, kept) in &loss.changes {
-        [u64::from(stamp.boot), stamp.ordinal, u64::from(*kept)].into_iter().for_each(|word| sink.u64(word));
+        [u64::from(stamp.boot), stamp.ordinal, u64::from(*kept)]
+            .into_iter()
+            .for_each(|word| sink.u64(word));
     }
     if loss.spared > 0 || loss.broken > 0 {
         [loss.spared, loss.broken].into_iter().for_each(|word| sink.u64(word));
@@ -209,8 +236,15 @@ fn encode_loss<S: Sink>(sink: &mut S, loss: &PowerLoss) {
 }
 
 fn link_weather(weather: &LinkWeather) -> [u64; 7] {
-    let LinkWeather { latency_min_ns, latency_max_ns, loss_ppm, duplicate_ppm, reorder_ppm, extra_min_ns, extra_max_ns } =
-        *weather;
+    let LinkWeather {
+        latency_min_ns,
+        latency_max_ns,
+        loss_ppm,
+        duplicate_ppm,
+        reorder_ppm,
+        extra_min_ns,
+        extra_max_ns,
+    } = *weather;
     let [loss, duplicate, reorder] = [loss_ppm, duplicate_ppm, reorder_ppm].map(u64::from);
     [latency_min_ns, latency_max_ns, extra_min_ns, extra_max_ns, loss, duplicate, reorder]
 }
@@ -235,7 +269,9 @@ fn encode_disk_weather<S: Sink>(sink: &mut S, weather: &DiskWeather) {
         sink.u64(1);
     }
     if *slow_ppm > 0 {
-        [u64::from(*slow_ppm), *slow_min_ns, *slow_max_ns].into_iter().for_each(|word| sink.u64(word));
+        [u64::from(*slow_ppm), *slow_min_ns, *slow_max_ns]
+            .into_iter()
+            .for_each(|word| sink.u64(word));
     }
 }
 
@@ -253,12 +289,18 @@ fn touch_word(touch: DiskAnomaly) -> u64 {
 
 fn fault_words(fault: &DiskFault) -> [u64; 5] {
     match *fault {
-        DiskFault::Errors { on, error, times, outside_atlas } => {
-            [1, on.bits(), error as u64, times.map_or(0, |times| times.saturating_add(1)), u64::from(outside_atlas)]
-        }
+        DiskFault::Errors { on, error, times, outside_atlas } => [
+            1,
+            on.bits(),
+            error as u64,
+            times.map_or(0, |times| times.saturating_add(1)),
+            u64::from(outside_atlas),
+        ],
         DiskFault::Full { free_bytes } => [2, free_bytes, 0, 0, 0],
         DiskFault::Lying { outside_atlas } => [3, u64::from(outside_atlas), 0, 0, 0],
-        DiskFault::Misdirect { reads, writes, outside_atlas } => [4, reads, writes, u64::from(outside_atlas), 0],
+        DiskFault::Misdirect { reads, writes, outside_atlas } => {
+            [4, reads, writes, u64::from(outside_atlas), 0]
+        }
         DiskFault::Reorder => [5, 0, 0, 0, 0],
         DiskFault::Rot { key, bits, within_ppm: (from, to), outside_atlas } => {
             [6, key, bits, u64::from(from) << 32 | u64::from(to), u64::from(outside_atlas)]
@@ -267,9 +309,13 @@ fn fault_words(fault: &DiskFault) -> [u64; 5] {
         DiskFault::Slip(kind) => [11, kind as u64, 0, 0, 0],
         DiskFault::Replace => [9, 0, 0, 0, 0],
         // No file of a simulated disk reaches 4 GiB.
-        DiskFault::RotIn { key, bits, segment, bytes: (from, to), outside_atlas } => {
-            [8, key, bits << 1 | u64::from(outside_atlas), segment.unique, from << 32 | to & 0xFFFF_FFFF]
-        }
+        DiskFault::RotIn { key, bits, segment, bytes: (from, to), outside_atlas } => [
+            8,
+            key,
+            bits << 1 | u64::from(outside_atlas),
+            segment.unique,
+            from << 32 | to & 0xFFFF_FFFF,
+        ],
     }
 }
 

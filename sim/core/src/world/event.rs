@@ -1,6 +1,7 @@
 //! The events of a world, typed and borrowed, and the trait for their observers.
 //!
-//! The trace hash covers every event (`encode`). Everything that happens must therefore be an event.
+//! The trace hash covers every event (`encode`). Everything that happens must therefore be an
+//! event.
 //!
 //! Not here: text for people. Read next: [`super::World`].
 
@@ -12,18 +13,20 @@ use super::settings::{ClientId, RequestHandle};
 use crate::disk::{Crash, Disk, DiskAnomaly, DiskFault, DiskWeather, FaultOutcome, PowerLoss};
 use crate::network::{Fate, LinkWeather};
 
-/// Receives the events of a world. It cannot change the run: the hash is the same with any observer.
+/// Receives the events of a world. It cannot change the run: the hash is the same with any
+/// observer.
 ///
 /// The unit type ignores all events.
 pub trait Observer<P: Process> {
     /// Receives an event, its virtual time and its number (counted from 1 over the whole run).
     fn event(&mut self, at_ns: u64, number: u64, event: WorldEvent<'_, P>);
 
-    /// Receives a look at all nodes, with the virtual time and the number of the last event. A [`Run`](crate::run::Run) calls
-    /// this at its start and after each step.
+    /// Receives a look at all nodes, with the virtual time and the number of the last event. A
+    /// [`Run`](crate::run::Run) calls this at its start and after each step.
     fn stepped(&mut self, _at_ns: u64, _number: u64, _nodes: &dyn Nodes<P>) {}
 
-    /// Returns whether [`Self::event`] does anything. A [`Run`](crate::run::Run) may leave the calls out if not.
+    /// Returns whether [`Self::event`] does anything. A [`Run`](crate::run::Run) may leave the
+    /// calls out if not.
     fn wants_events(&self) -> bool {
         true
     }
@@ -114,8 +117,8 @@ pub enum WorldEvent<'a, P: Process> {
         node: NodeId,
         /// The process's id for the operation.
         op: OpId,
-        /// The operation. The bytes of a write may be missing, because they moved to the disk; [`Self::DiskStarted`] has
-        /// them.
+        /// The operation. The bytes of a write may be missing, because they moved to the disk;
+        /// [`Self::DiskStarted`] has them.
         what: &'a DiskOp,
         /// The result.
         result: &'a Result<DiskReply, DiskError>,
@@ -271,7 +274,8 @@ pub enum WorldEvent<'a, P: Process> {
     Killed {
         /// The node.
         node: NodeId,
-        /// The fate of its disk operations in flight. Executed ones may have changed the promised files.
+        /// The fate of its disk operations in flight. Executed ones may have changed the promised
+        /// files.
         crash: Crash,
         /// The disk as it is now.
         disk: &'a Disk,
@@ -293,7 +297,8 @@ pub enum WorldEvent<'a, P: Process> {
         node: NodeId,
         /// Its reason.
         reason: &'static str,
-        /// The fate of its disk operations in flight. Executed ones may have changed the promised files.
+        /// The fate of its disk operations in flight. Executed ones may have changed the promised
+        /// files.
         crash: Crash,
         /// The disk as it is now.
         disk: &'a Disk,
@@ -334,10 +339,12 @@ pub enum WorldEvent<'a, P: Process> {
         one: NodeId,
         /// The other.
         other: NodeId,
-        /// The number of messages and copies in flight. In the arena `madsim` it is the number of closed connection ends.
+        /// The number of messages and copies in flight. In the arena `madsim` it is the number of
+        /// closed connection ends.
         in_flight: u64,
     },
-    /// The weather of a directed link changed, or its [faults](crate::network::LinkFaults). Later events show their effects.
+    /// The weather of a directed link changed, or its [faults](crate::network::LinkFaults). Later
+    /// events show their effects.
     LinkWeatherSet {
         /// The sending end.
         from: NodeId,

@@ -1,8 +1,8 @@
 //! The hash function of a trace: words, pairs of words and byte strings into 64 bits.
 //!
-//! It detects accidental differences and does not resist attackers. Recorded hashes are compared only by the build that
-//! made them, so this function may change between versions. [`crate::entropy::v1`] may not, because every draw depends on
-//! it.
+//! It detects accidental differences and does not resist attackers. Recorded hashes are compared
+//! only by the build that made them, so this function may change between versions.
+//! [`crate::entropy::v1`] may not, because every draw depends on it.
 //! Not here: the encoding of events (`encode`), and when they are folded (`trace`).
 
 use squall_raft::hash_encoding::Sink;
@@ -52,7 +52,8 @@ impl Fold {
     #[inline]
     fn block(&mut self, block: &[u8; 64]) {
         let (state, word) = (self.state, |at| word(block, at));
-        let first = fold(word(0) ^ K0, word(8) ^ state).wrapping_add(fold(word(16) ^ K2, word(24) ^ state.rotate_left(29)));
+        let first = fold(word(0) ^ K0, word(8) ^ state)
+            .wrapping_add(fold(word(16) ^ K2, word(24) ^ state.rotate_left(29)));
         let second = fold(word(32) ^ K1, word(40) ^ state.rotate_left(13))
             .wrapping_add(fold(word(48) ^ K0, word(56) ^ state.rotate_left(47)));
         self.state = first.wrapping_add(second) ^ K1;
@@ -61,26 +62,33 @@ impl Fold {
     #[inline]
     fn half_block(&mut self, block: &[u8; 32]) {
         let (state, word) = (self.state, |at| word(block, at));
-        let product = fold(word(0) ^ K0, word(8) ^ state).wrapping_add(fold(word(16) ^ K2, word(24) ^ state.rotate_left(29)));
+        let product = fold(word(0) ^ K0, word(8) ^ state)
+            .wrapping_add(fold(word(16) ^ K2, word(24) ^ state.rotate_left(29)));
         self.state = product ^ K1;
     }
 
-    /// Folds a string that is shorter than a block. The parts may overlap. They still distinguish all strings, because
-    /// the length was folded first.
+    /// Folds a string that is shorter than a block. The parts may overlap. They still distinguish
+    /// all strings, because the length was folded first.
     #[inline]
     fn short(&mut self, bytes: &[u8]) {
         if let (Some(first), Some(last)) = (bytes.first_chunk(), bytes.last_chunk()) {
             self.half_block(first);
             self.half_block(last);
-        } else if let (Some(first), Some(last)) = (bytes.first_chunk::<16>(), bytes.last_chunk::<16>()) {
+        } else if let (Some(first), Some(last)) =
+            (bytes.first_chunk::<16>(), bytes.last_chunk::<16>())
+        {
             self.pair(word(first, 0), word(first, 8));
             self.pair(word(last, 0), word(last, 8));
         } else if let (Some(first), Some(last)) = (bytes.first_chunk(), bytes.last_chunk()) {
             self.pair(u64::from_le_bytes(*first), u64::from_le_bytes(*last));
         } else if let (Some(first), Some(last)) = (bytes.first_chunk(), bytes.last_chunk()) {
-            self.u64(u64::from(u32::from_le_bytes(*first)) << 32 | u64::from(u32::from_le_bytes(*last)));
+            self.u64(
+                u64::from(u32::from_le_bytes(*first)) << 32 | u64::from(u32::from_le_bytes(*last)),
+            );
         } else if let (Some(first), Some(last)) = (bytes.first(), bytes.last()) {
-            self.u64(u64::from(*first) | u64::from(bytes[bytes.len() / 2]) << 8 | u64::from(*last) << 16);
+            self.u64(
+                u64::from(*first) | u64::from(bytes[bytes.len() / 2]) << 8 | u64::from(*last) << 16,
+            );
         }
     }
 }
@@ -88,7 +96,8 @@ impl Fold {
 impl Sink for Fold {
     #[inline]
     fn u64(&mut self, value: u64) {
-        // The rotated old state is added, because a product of zero would otherwise erase all earlier input.
+        // The rotated old state is added, because a product of zero would otherwise erase all
+        // earlier input.
         self.state = fold(self.state ^ value, K0).wrapping_add(self.state.rotate_left(23)) ^ K1;
     }
 
@@ -110,7 +119,8 @@ impl Sink for Fold {
         let (blocks, rest) = value.as_chunks();
         self.blocks(blocks);
         if !rest.is_empty() {
-            self.block(last); // Overlaps the previous block, because padding would need a function call.
+            // Overlaps the previous block, because padding would need a function call.
+            self.block(last);
         }
     }
 }
@@ -147,7 +157,8 @@ mod tests {
             }
             strings.insert(bytes);
         }
-        let hashes: BTreeSet<u64> = strings.iter().map(|bytes| hash(|fold| fold.bytes(bytes))).collect();
+        let hashes: BTreeSet<u64> =
+            strings.iter().map(|bytes| hash(|fold| fold.bytes(bytes))).collect();
         assert_eq!(hashes.len(), strings.len());
     }
 
@@ -160,9 +171,13 @@ mod tests {
             let pair = |a, b| hash(|fold| fold.pair(a, b));
             flipped[0] += u64::from((pair(a, b) ^ pair(a ^ bit, b)).count_ones());
             flipped[1] += u64::from((pair(a, b) ^ pair(a, b ^ bit)).count_ones());
-            flipped[2] += u64::from((hash(|fold| fold.u64(a)) ^ hash(|fold| fold.u64(a ^ bit))).count_ones());
+            flipped[2] +=
+                u64::from((hash(|fold| fold.u64(a)) ^ hash(|fold| fold.u64(a ^ bit))).count_ones());
         }
-        assert!(flipped.iter().all(|flipped| (31 * 4096..33 * 4096).contains(flipped)), "{flipped:?}");
+        assert!(
+            flipped.iter().all(|flipped| (31 * 4096..33 * 4096).contains(flipped)),
+            "{flipped:?}"
+        );
     }
 
     #[test]

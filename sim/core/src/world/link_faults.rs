@@ -1,4 +1,5 @@
-//! Messages over links with rare faults, and the end of connections over which a garbled message came.
+//! Messages over links with rare faults, and the end of connections over which a garbled message
+//! came.
 //!
 //! Not here: what the faults do to a message ([`crate::network`]), and all other links (`effects`).
 
@@ -22,14 +23,22 @@ pub(super) struct Garbled {
 }
 
 impl<P: Process> World<P> {
-    /// Sets how the payload of a message is measured. Before, all are empty, and pass links with a limited rate at once.
+    /// Sets how the payload of a message is measured. Before, all are empty, and pass links with a
+    /// limited rate at once.
     pub fn measure(&mut self, payload_bytes: fn(&P::Message) -> u64) {
         self.payload_bytes = payload_bytes;
     }
 
-    /// Replaces the faults of a directed link for messages sent from now on. The trace shows this as a change of its weather.
-    /// When a limit of its rate ends, the messages on their way are lost, because they would arrive as late as before.
-    pub fn set_link_faults(&mut self, from: NodeId, to: NodeId, faults: LinkFaults, observer: &mut impl Observer<P>) -> bool {
+    /// Replaces the faults of a directed link for messages sent from now on. The trace shows this
+    /// as a change of its weather. When a limit of its rate ends, the messages on their way are
+    /// lost, because they would arrive as late as before.
+    pub fn set_link_faults(
+        &mut self,
+        from: NodeId,
+        to: NodeId,
+        faults: LinkFaults,
+        observer: &mut impl Observer<P>,
+    ) -> bool {
         let Some(at) = self.link_position(from, to) else { return false };
         let link = &mut self.links[at];
         let was_busy = link.free_at_ns() > self.now_ns;
@@ -37,7 +46,11 @@ impl<P: Process> World<P> {
             return false;
         }
         let weather = link.weather();
-        let number = self.trace.emit_slowly(self.now_ns, observer, WorldEvent::LinkWeatherSet { from, to, weather });
+        let number = self.trace.emit_slowly(
+            self.now_ns,
+            observer,
+            WorldEvent::LinkWeatherSet { from, to, weather },
+        );
         if was_busy && link.free_at_ns() == 0 {
             link.reset(number);
         }
@@ -54,12 +67,29 @@ impl<P: Process> World<P> {
     /// Sends a message over a link with faults. A function of its own keeps the usual way short.
     #[cold]
     #[inline(never)]
-    pub(super) fn send_with_faults(&mut self, from: usize, to: usize, message: P::Message, observer: &mut impl Observer<P>) {
+    pub(super) fn send_with_faults(
+        &mut self,
+        from: usize,
+        to: usize,
+        message: P::Message,
+        observer: &mut impl Observer<P>,
+    ) {
         let link = &mut self.links[from * self.nodes.len() + to];
-        let seen = Sent { lane: message.lane(), kind: message.label().kind, payload_bytes: (self.payload_bytes)(&message) };
-        let (Passage { fate, due_ns, tie, copy_due_ns }, is_garbled) = link.send_with_faults(self.now_ns, seen);
+        let seen = Sent {
+            lane: message.lane(),
+            kind: message.label().kind,
+            payload_bytes: (self.payload_bytes)(&message),
+        };
+        let (Passage { fate, due_ns, tie, copy_due_ns }, is_garbled) =
+            link.send_with_faults(self.now_ns, seen);
         self.count(&fate);
-        let event = WorldEvent::Sent { from: self.nodes[from].id, to: self.nodes[to].id, message: &message, fate, due_ns };
+        let event = WorldEvent::Sent {
+            from: self.nodes[from].id,
+            to: self.nodes[to].id,
+            message: &message,
+            fate,
+            due_ns,
+        };
         let sent = self.trace.emit_slowly(self.now_ns, observer, event);
         if is_garbled {
             let slot = self.garbled.insert(Garbled { from, to, sent });
@@ -71,12 +101,14 @@ impl<P: Process> World<P> {
         if let Some(copy_due_ns) = copy_due_ns {
             self.send_copy(from, to, sent, &message, copy_due_ns, tie);
         }
-        let packet = Packet { from: index(from), to: index(to), sending: sending(sent, false), message };
+        let packet =
+            Packet { from: index(from), to: index(to), sending: sending(sent, false), message };
         let slot = self.packets.insert(packet);
         self.queue.push(due_ns, tie, What::Deliver(slot));
     }
 
-    /// Resets the connection over which a garbled message arrives. A node refuses all that follows such a message.
+    /// Resets the connection over which a garbled message arrives. A node refuses all that follows
+    /// such a message.
     pub(super) fn refuse(&mut self, slot: u32, observer: &mut impl Observer<P>) -> bool {
         let Some(Garbled { from, to, sent }) = self.garbled.take(slot) else { return false };
         let link = &self.links[from * self.nodes.len() + to];

@@ -21,7 +21,12 @@ pub struct NodeLook<'a, P> {
 }
 
 impl<'a, P> NodeLook<'a, P> {
-    pub(crate) const fn new(node: NodeId, status: Status, local: Option<LocalTime>, process: Option<&'a P>) -> Self {
+    pub(crate) const fn new(
+        node: NodeId,
+        status: Status,
+        local: Option<LocalTime>,
+        process: Option<&'a P>,
+    ) -> Self {
         Self { node, status, local, process }
     }
 }

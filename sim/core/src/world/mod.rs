@@ -1,11 +1,13 @@
 //! A discrete-event world: processes on simulated clocks, networks and disks.
 //!
-//! [`World::step`] carries out exactly one event. Between steps the caller may inject faults, send requests and ask for
-//! wake-ups (`control`). All of these go into the trace hash. The world has no other input: entropy, configurations and
-//! those calls decide everything. A run can branch, because a `World` is `Clone` in time proportional to its live state.
+//! [`World::step`] carries out exactly one event. Between steps the caller may inject faults, send
+//! requests and ask for wake-ups (`control`). All of these go into the trace hash. The world has no
+//! other input: entropy, configurations and those calls decide everything. A run can branch,
+//! because a `World` is `Clone` in time proportional to its live state.
 //!
-//! Read next, in this order: `settings`, `event`, `look`, `node`, `effects` (outputs of a process), `arrivals` (its inputs),
-//! `control` and `link_faults` (faults), `trace`, `encode` and `fold` (the hash).
+//! Read next, in this order: `settings`, `event`, `look`, `node`, `effects` (outputs of a process),
+//! `arrivals` (its inputs), `control` and `link_faults` (faults), `trace`, `encode` and `fold` (the
+//! hash).
 
 mod arrivals;
 mod control;
@@ -95,14 +97,21 @@ impl<P: Process> World<P> {
     #[must_use]
     pub fn new(entropy: Entropy, nodes: Vec<(NodeId, P::Config)>, settings: Settings) -> Self {
         let ids: Vec<NodeId> = nodes.iter().map(|(id, _)| *id).collect();
-        assert!(ids.iter().enumerate().all(|(at, id)| !ids[..at].contains(id)), "node ids must differ: {ids:?}");
+        assert!(
+            ids.iter().enumerate().all(|(at, id)| !ids[..at].contains(id)),
+            "node ids must differ: {ids:?}"
+        );
         let disk_key = entropy.key(Owner::Disk, 0);
-        let device = |id: NodeId| Device::new(mix(disk_key, id.0, 0, 0, Field::Node as u64), settings.disks);
+        let device =
+            |id: NodeId| Device::new(mix(disk_key, id.0, 0, 0, Field::Node as u64), settings.disks);
         Self {
             now_ns: 0,
             links: links(entropy, &ids, &settings),
             client_links: client_links(entropy, &ids, &settings),
-            nodes: nodes.into_iter().map(|(id, config)| Node::new(id, config, device(id))).collect(),
+            nodes: nodes
+                .into_iter()
+                .map(|(id, config)| Node::new(id, config, device(id)))
+                .collect(),
             queue: Queue::default(),
             packets: Slab::default(),
             garbled: Slab::default(),
@@ -118,10 +127,14 @@ impl<P: Process> World<P> {
         }
     }
 
-    /// Makes all later draws of links, disks and boots from other entropy. A running process keeps the entropy of its boot.
+    /// Makes all later draws of links, disks and boots from other entropy. A running process keeps
+    /// the entropy of its boot.
     pub(crate) fn reseed(&mut self, entropy: Entropy) {
         let key = entropy.key(Owner::Link, 0);
-        let of_clients = self.client_links.iter_mut().flat_map(|links| [&mut links.to_node, &mut links.to_client]);
+        let of_clients = self
+            .client_links
+            .iter_mut()
+            .flat_map(|links| [&mut links.to_node, &mut links.to_client]);
         self.links.iter_mut().chain(of_clients).for_each(|link| link.reseed(key));
         self.nodes.iter_mut().for_each(|node| node.device.key ^= key);
         (self.boot_key, self.tie_key) = (entropy.key(Owner::Boot, 0), entropy.key(Owner::Tie, 0));
@@ -151,7 +164,8 @@ impl<P: Process> World<P> {
                     None => false,
                 },
             };
-            // Stale events do nothing: a timer that was moved, or a completion from a boot that has ended.
+            // Stale events do nothing: a timer that was moved, or a completion from a boot that has
+            // ended.
             if happened {
                 return Step::Internal;
             }
@@ -165,8 +179,8 @@ impl<P: Process> World<P> {
         self.now_ns
     }
 
-    /// The time of the next queued event, if there is one. The event may be a stale timer, and then nothing happens at
-    /// that time.
+    /// The time of the next queued event, if there is one. The event may be a stale timer, and then
+    /// nothing happens at that time.
     #[must_use]
     pub fn next_at(&self) -> Option<u64> {
         self.queue.next_at_ns()
@@ -241,7 +255,8 @@ impl<P: Process> World<P> {
     #[inline]
     fn position(&self, id: NodeId) -> Option<usize> {
         // Node ids are nearly always consecutive, and then the first guess is right.
-        let guess = usize::try_from(id.0.wrapping_sub(self.nodes.first()?.id.0)).unwrap_or(usize::MAX);
+        let guess =
+            usize::try_from(id.0.wrapping_sub(self.nodes.first()?.id.0)).unwrap_or(usize::MAX);
         match self.nodes.get(guess) {
             Some(node) if node.id == id => Some(guess),
             _ => self.nodes.iter().position(|node| node.id == id),
@@ -261,13 +276,19 @@ impl<P: Process> World<P> {
 fn links(entropy: Entropy, ids: &[NodeId], settings: &Settings) -> Vec<Link> {
     let key = entropy.key(Owner::Link, 0);
     let pairs = ids.iter().flat_map(|from| ids.iter().map(move |to| (from, to)));
-    pairs.map(|(from, to)| Link::new(mix(key, from.0, to.0, 0, Field::LinkKey as u64), settings.links)).collect()
+    pairs
+        .map(|(from, to)| {
+            Link::new(mix(key, from.0, to.0, 0, Field::LinkKey as u64), settings.links)
+        })
+        .collect()
 }
 
 fn client_links(entropy: Entropy, ids: &[NodeId], settings: &Settings) -> Vec<ClientLinks> {
     let key = entropy.key(Owner::ClientLink, 0);
     let weather = settings.client_links;
-    let link = |client: u32, id: &NodeId, field: Field| Link::new(mix(key, u64::from(client), id.0, 0, field as u64), weather);
+    let link = |client: u32, id: &NodeId, field: Field| {
+        Link::new(mix(key, u64::from(client), id.0, 0, field as u64), weather)
+    };
     let pairs = (0..settings.clients).flat_map(|client| ids.iter().map(move |id| (client, id)));
     let both = |(client, id)| ClientLinks {
         to_node: link(client, id, Field::ToNodeKey),

@@ -1,7 +1,7 @@
 //! One simulated machine: its process, its clock, its disk and its waiting inputs.
 //!
-//! The end of a boot drops everything that belongs to it: held inputs, disk operations, open requests and the armed
-//! timer. Nothing of one boot can therefore reach the next.
+//! The end of a boot drops everything that belongs to it: held inputs, disk operations, open
+//! requests and the armed timer. Nothing of one boot can therefore reach the next.
 //!
 //! Not here: the delivery of inputs and the execution of effects ([`super`]).
 
@@ -18,8 +18,8 @@ use crate::events::{Slab, Ticket};
 /// A message in flight.
 #[derive(Clone, Debug)]
 pub(super) struct Packet<M> {
-    /// Positions of sender and receiver. They are `u32`, so that a packet with a Raft message has 128 bytes. The compiler
-    /// moves larger values by a function call instead of registers.
+    /// Positions of sender and receiver. They are `u32`, so that a packet with a Raft message has
+    /// 128 bytes. The compiler moves larger values by a function call instead of registers.
     pub(super) from: u32,
     pub(super) to: u32,
     /// See [`sending`].
@@ -142,7 +142,8 @@ impl<P: Process> Node<P> {
         RequestId(id.0 | u64::from(slot))
     }
 
-    /// Removes an open request and returns its client and handle. `None` if it was answered before or never existed.
+    /// Removes an open request and returns its client and handle. `None` if it was answered before
+    /// or never existed.
     pub(super) fn close(&mut self, id: RequestId) -> Option<(ClientId, RequestHandle)> {
         let slot = u32::try_from(id.0 & u64::from(u32::MAX)).ok()?;
         let expected = RequestId(id.0 - u64::from(slot));

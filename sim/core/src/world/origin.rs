@@ -1,4 +1,5 @@
-//! The node whose code is running. `tracing` passes no argument along, so a log line finds its node in a variable of the thread.
+//! The node whose code is running. `tracing` passes no argument along, so a log line finds its node
+//! in a variable of the thread.
 
 use std::cell::Cell;
 

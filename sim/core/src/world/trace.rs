@@ -1,8 +1,9 @@
 //! The running hash over all events, and its value after every 1,024 events.
 //!
-//! Two runs are equal if their hashes are equal. Otherwise the first block hash that differs shows where they diverge.
-//! Not here: the encoding of events (`encode`), and the events themselves. They are not stored, because a second run
-//! reproduces the full trace.
+//! Two runs are equal if their hashes are equal. Otherwise the first block hash that differs shows
+//! where they diverge.
+//! Not here: the encoding of events (`encode`), and the events themselves. They are not stored,
+//! because a second run reproduces the full trace.
 
 use squall_raft::process::Process;
 
@@ -25,8 +26,8 @@ pub(crate) struct Trace {
 impl Trace {
     /// Folds an event, passes it to the observer and returns its number.
     ///
-    /// Always inlined, as is the encoding of frequent events. Each caller emits a known kind of event, so only the
-    /// encoding of its fields remains.
+    /// Always inlined, as is the encoding of frequent events. Each caller emits a known kind of
+    /// event, so only the encoding of its fields remains.
     #[inline(always)]
     pub(crate) fn emit<P: Process>(
         &mut self,
@@ -50,7 +51,8 @@ impl Trace {
         self.events
     }
 
-    /// As [`Self::emit`], where speed does not matter. The compiler first copies all checks into each caller of that function.
+    /// As [`Self::emit`], where speed does not matter. The compiler first copies all checks into
+    /// each caller of that function.
     #[inline(never)]
     pub(crate) fn emit_slowly<P: Process>(
         &mut self,

@@ -33,8 +33,11 @@ impl Machine for Bank {
     type Answer = Answer;
 
     fn apply(&mut self, command: Command, _: &Applying) -> Answer {
-        let Command::Transfer { from, to, amount } = command else { return self.query(command).unwrap_or(Answer::Done) };
-        let (Some(&source), Some(&target)) = (self.balances.get(from), self.balances.get(to)) else {
+        let Command::Transfer { from, to, amount } = command else {
+            return self.query(command).unwrap_or(Answer::Done);
+        };
+        let (Some(&source), Some(&target)) = (self.balances.get(from), self.balances.get(to))
+        else {
             return Answer::NoSuchAccount;
         };
         let Some(rest) = source.checked_sub(amount) else { return Answer::Overdrawn };
@@ -46,6 +49,10 @@ impl Machine for Bank {
 
     fn query(&self, query: Command) -> Option<Answer> {
         let Command::Balance(account) = query else { return None };
-        Some(self.balances.get(account).map_or(Answer::NoSuchAccount, |balance| Answer::Balance(*balance)))
+        Some(
+            self.balances
+                .get(account)
+                .map_or(Answer::NoSuchAccount, |balance| Answer::Balance(*balance)),
+        )
     }
 }

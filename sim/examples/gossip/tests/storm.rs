@@ -1,4 +1,5 @@
-//! A map in which the last writer wins, spread by gossip. Its replicas converge, and it loses no answered write.
+//! A map in which the last writer wins, spread by gossip. Its replicas converge, and it loses no
+//! answered write.
 //!
 //! `BUG=silent cargo test` plants a bug, and so do `BUG=tie` and `BUG=hasty`.
 
@@ -73,7 +74,9 @@ impl Protocol for Node {
         match message {
             Message::Pull if bug("silent") => {}
             Message::Pull => io.send(from, Message::Push(self.map.clone())),
-            Message::Push(map) => map.into_iter().for_each(|(key, entry)| self.merge(key, entry, io)),
+            Message::Push(map) => {
+                map.into_iter().for_each(|(key, entry)| self.merge(key, entry, io))
+            }
         }
     }
 
@@ -89,7 +92,9 @@ impl Serves for Node {
 
     fn serve(&mut self, id: Id, request: Request, io: &mut Io<'_, Self>) {
         match request {
-            Request::Get { key } => io.reply(id, Answer::Value(self.map.get(&key).map(|entry| entry.1))),
+            Request::Get { key } => {
+                io.reply(id, Answer::Value(self.map.get(&key).map(|entry| entry.1)))
+            }
             Request::Set { key, value } => {
                 self.clock += 1;
                 let record = (id, key, ((self.clock, io.me()), value));
@@ -114,7 +119,8 @@ fn converged(nodes: &[(u64, &Node)], _: &[Call<Request, Answer>]) -> Result<(), 
 /// A node has each write that it has answered, or a later one.
 fn nothing_lost(nodes: &[(u64, &Node)], calls: &[Call<Request, Answer>]) -> Result<(), String> {
     for call in calls {
-        if let (Request::Set { key, .. }, Outcome::Ok(Answer::Stored(stamp))) = (&call.request, &call.outcome)
+        if let (Request::Set { key, .. }, Outcome::Ok(Answer::Stored(stamp))) =
+            (&call.request, &call.outcome)
             && let Some((id, node)) = nodes.iter().find(|(id, _)| call.node == Some(*id))
             && node.map.get(key).is_none_or(|entry| entry.0 < *stamp)
         {
@@ -126,8 +132,12 @@ fn nothing_lost(nodes: &[(u64, &Node)], calls: &[Call<Request, Answer>]) -> Resu
 
 /// A read gives only values that a client has sent.
 fn nothing_invented(calls: &[Call<Request, Answer>]) -> Result<(), String> {
-    let was_sent = |read| calls.iter().any(|call| matches!(call.request, Request::Set { value, .. } if value == read));
-    let wrong = calls.iter().find(|call| matches!(call.outcome, Outcome::Ok(Answer::Value(Some(read))) if !was_sent(read)));
+    let was_sent = |read| {
+        calls.iter().any(|call| matches!(call.request, Request::Set { value, .. } if value == read))
+    };
+    let wrong = calls.iter().find(
+        |call| matches!(call.outcome, Outcome::Ok(Answer::Value(Some(read))) if !was_sent(read)),
+    );
     wrong.map_or(Ok(()), |call| Err(format!("nobody has sent the value in {call:?}")))
 }
 
@@ -141,6 +151,7 @@ pub fn main() -> std::process::ExitCode {
 }
 
 fn bug(name: &str) -> bool {
-    static BUG: std::sync::LazyLock<String> = std::sync::LazyLock::new(|| std::env::var("BUG").unwrap_or_default());
+    static BUG: std::sync::LazyLock<String> =
+        std::sync::LazyLock::new(|| std::env::var("BUG").unwrap_or_default());
     *BUG == name
 }

@@ -1,8 +1,9 @@
 //! A primary-backup protocol. There are no votes: the nodes take turns, and each turn is a *view*.
 //!
-//! The primary of a view puts all operations into one log. Backups fetch that log. The primary answers an operation when a majority
-//! has it on its disks. A backup that misses its primary begins the next view. The next primary collects the logs of a majority, and
-//! continues with the latest one.
+//! The primary of a view puts all operations into one log. Backups fetch that log. The primary
+//! answers an operation when a majority has it on its disks. A backup that misses its primary
+//! begins the next view. The next primary collects the logs of a majority, and continues with the
+//! latest one.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -122,16 +123,19 @@ impl Node {
         }
     }
 
-    /// Notes the length of a node's durable log, and answers all operations that have enough copies.
+    /// Notes the length of a node's durable log, and answers all operations that have enough
+    /// copies.
     fn count(&mut self, node: u64, len: usize, io: &mut Io<'_>) {
         let Some(primary) = &mut self.primary else { return };
         let known = primary.copies.entry(node).or_default();
         *known = len.max(*known);
         // The bug: the primary answers as soon as its own disk has the operation.
         let needed = if cfg!(feature = "bug") { 1 } else { io.nodes() / 2 + 1 };
-        while primary.copies.values().filter(|len| **len > primary.applied).count() as u64 >= needed {
+        while primary.copies.values().filter(|len| **len > primary.applied).count() as u64 >= needed
+        {
             let Request { id, operation, .. } = &self.log.entries[primary.applied];
-            let answer = primary.answers.entry(*id).or_insert_with(|| primary.store.apply(operation));
+            let answer =
+                primary.answers.entry(*id).or_insert_with(|| primary.store.apply(operation));
             io.answer(*id, answer.clone());
             primary.applied += 1;
         }
@@ -164,7 +168,10 @@ impl Protocol for Node {
 
     fn request(&mut self, request: Request, io: &mut Io<'_>) {
         if self.primary.is_some() {
-            self.write(Part { view: self.view, from: self.log.entries.len(), entries: vec![request] }, io);
+            self.write(
+                Part { view: self.view, from: self.log.entries.len(), entries: vec![request] },
+                io,
+            );
         } else {
             io.redirect(request.id, Some(primary_of(self.view, io)));
         }
@@ -199,12 +206,20 @@ impl Protocol for Node {
                 let first = len.unwrap_or(0);
                 self.count(from, first, io);
                 if len != Some(self.log.entries.len()) {
-                    io.send(from, Message::Ship(Part { view, from: first, entries: self.log.entries[first..].to_vec() }));
+                    io.send(
+                        from,
+                        Message::Ship(Part {
+                            view,
+                            from: first,
+                            entries: self.log.entries[first..].to_vec(),
+                        }),
+                    );
                 }
             }
             Message::Ship(part) => {
                 // Within one view a log only grows, so a shorter part is a late one.
-                let is_new = self.log.view < view || part.from + part.entries.len() > self.log.entries.len();
+                let is_new =
+                    self.log.view < view || part.from + part.entries.len() > self.log.entries.len();
                 if is_new {
                     self.write(part, io);
                 }

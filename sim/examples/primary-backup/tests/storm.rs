@@ -1,5 +1,8 @@
 //! Each of these bundled scenarios is a test, and so is each record in `seeds/`.
 
 fn main() -> std::process::ExitCode {
-    squall_sim::protocol::main::<primary_backup::Node>("primary-backup", &["leader-crash", "lossy-network"])
+    squall_sim::protocol::main::<primary_backup::Node>(
+        "primary-backup",
+        &["leader-crash", "lossy-network"],
+    )
 }

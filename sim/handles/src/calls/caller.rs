@@ -1,6 +1,8 @@
-//! A client of the plan. It hands each operation to one process and never repeats it, because the handle does that.
+//! A client of the plan. It hands each operation to one process and never repeats it, because the
+//! handle does that.
 //!
-//! Not here: the history that is judged. A call may outlast its client's timeout, so [`super::checks`] follows the calls themselves.
+//! Not here: the history that is judged. A call may outlast its client's timeout, so
+//! [`super::checks`] follows the calls themselves.
 
 use std::borrow::Cow;
 use std::cell::RefCell;
@@ -39,10 +41,17 @@ pub struct Caller {
 }
 
 impl system::Caller<Handles> for Caller {
-    fn begin(&mut self, turn: Turn<'_>, operation: &plan::Operation, context: &mut ClientContext<'_, Handles>) -> Begin<Handles> {
-        let (Turn { plan, client, .. }, service, is_healed) = (turn, &context.subject.service, !context.may_give_up);
+    fn begin(
+        &mut self,
+        turn: Turn<'_>,
+        operation: &plan::Operation,
+        context: &mut ClientContext<'_, Handles>,
+    ) -> Begin<Handles> {
+        let (Turn { plan, client, .. }, service, is_healed) =
+            (turn, &context.subject.service, !context.may_give_up);
         let mut sampler = Sampler::of(turn, operation);
-        let is_old = sampler.one_in(2) && plan.faults.iter().any(|fault| matches!(fault.what, What::Upgrade { .. }));
+        let is_old = sampler.one_in(2)
+            && plan.faults.iter().any(|fault| matches!(fault.what, What::Upgrade { .. }));
         let script = self.script.get_or_insert_with(|| Rc::new(RefCell::new(service.script())));
         let (work, text) = script.borrow_mut().work(turn, operation, 2 - u32::from(is_old));
         // A client stays on its side, so that one side cannot meet the demands for the other.
@@ -50,9 +59,12 @@ impl system::Caller<Handles> for Caller {
             Work::Own { is_outside } => is_outside,
             _ => (plan.seed ^ client.id).is_multiple_of(2),
         };
-        // A user's code stays at one member for a while. Otherwise all clients would soon wait at the one that is paused.
+        // A user's code stays at one member for a while. Otherwise all clients would soon wait at
+        // the one that is paused.
         if matches!(work, Work::Own { .. }) && !is_healed {
-            sampler = Sampler(plan.seed.wrapping_add(client.id).wrapping_add(context.now_ns / (1_700 * MS)));
+            sampler = Sampler(
+                plan.seed.wrapping_add(client.id).wrapping_add(context.now_ns / (1_700 * MS)),
+            );
         }
         let wait_ns = match (is_healed, service.is_built_in()) {
             (true, _) => plan.engine.election_timeout.high.0.saturating_mul(7).max(2_000 * MS),
@@ -60,11 +72,28 @@ impl system::Caller<Handles> for Caller {
             (false, false) => client.timeout.0.saturating_mul(client.retries.saturating_add(1)),
         };
         self.is_waiting = is_outside && service.is_built_in();
-        let (is_query, outside) = (matches!(work, Work::Query(_)), is_outside.then(|| outside(plan)));
+        let (is_query, outside) =
+            (matches!(work, Work::Query(_)), is_outside.then(|| outside(plan)));
         let (input, index, cluster) = ((text.clone(), is_query), self.index, self.cluster);
-        let planned = Planned { client: client.id, work, text, sampler, outside, wait_ns, index, cluster, is_healed };
+        let planned = Planned {
+            client: client.id,
+            work,
+            text,
+            sampler,
+            outside,
+            wait_ns,
+            index,
+            cluster,
+            is_healed,
+        };
         let request = Request::Call(Call(Arc::new(planned)));
-        Begin::Ask(Asked { key: operation.key, input, is_query, request, invoked_at_ns: context.now_ns })
+        Begin::Ask(Asked {
+            key: operation.key,
+            input,
+            is_query,
+            request,
+            invoked_at_ns: context.now_ns,
+        })
     }
 
     fn answered(
@@ -74,15 +103,21 @@ impl system::Caller<Handles> for Caller {
         (_, reply): (NodeId, report::Reply),
         _: &mut ClientContext<'_, Handles>,
     ) -> Next<Handles> {
-        let (Some(asked @ Asked { request: Request::Call(Call(planned)), .. }), report::Reply::Call(reply)) = (asked, reply)
+        let (
+            Some(asked @ Asked { request: Request::Call(Call(planned)), .. }),
+            report::Reply::Call(reply),
+        ) = (asked, reply)
         else {
             return Next::Nothing;
         };
         match reply {
             Reply::Done { answer, text, index } => {
                 if let Some(script) = &self.script {
-                    let bytes =
-                        if let Work::Command(bytes) | Work::Query(bytes) = &planned.work { bytes } else { &bytes::Bytes::new() };
+                    let bytes = if let Work::Command(bytes) | Work::Query(bytes) = &planned.work {
+                        bytes
+                    } else {
+                        &bytes::Bytes::new()
+                    };
                     script.borrow_mut().heard(asked.key, (bytes, &planned.text), (&answer, &text));
                 }
                 let last_ns = if asked.is_query { &mut self.read_ns } else { &mut self.wrote_ns };
@@ -103,7 +138,10 @@ impl system::Caller<Handles> for Caller {
     fn route(request: &Request, attempt: u64, nodes: &[NodeId]) -> Option<(NodeId, u64)> {
         let Request::Call(Call(planned)) = request else { return None };
         let place = planned.sampler.bits().wrapping_add(attempt).checked_rem(nodes.len() as u64);
-        Some((planned.outside.or_else(|| nodes.get(usize::try_from(place?).ok()?).copied())?, planned.wait_ns))
+        Some((
+            planned.outside.or_else(|| nodes.get(usize::try_from(place?).ok()?).copied())?,
+            planned.wait_ns,
+        ))
     }
 
     fn may_repeat(_: &Handles, _: &Asked<Handles>) -> bool {
@@ -111,8 +149,9 @@ impl system::Caller<Handles> for Caller {
     }
 }
 
-/// Describes commands and answers, which are texts. It judges nothing, because the order of the log makes a search needless.
-/// It is a [`Model`] because the released `Subject`, `LogJudge` and [`ClientContext`] take the types of a history from one.
+/// Describes commands and answers, which are texts. It judges nothing, because the order of the log
+/// makes a search needless. It is a [`Model`] because the released `Subject`, `LogJudge` and
+/// [`ClientContext`] take the types of a history from one.
 #[derive(Clone, Copy)]
 pub struct Spec;
 

@@ -1,6 +1,7 @@
 //! The choice of calls, their arguments and their time limits.
 //!
-//! A draw depends on the seed and on the content of its operation, so removing another operation does not shift it.
+//! A draw depends on the seed and on the content of its operation, so removing another operation
+//! does not shift it.
 
 use std::fmt::Display;
 use std::time::Duration;
@@ -49,7 +50,9 @@ impl Sampler {
     pub fn of(turn: Turn<'_>, operation: &Operation) -> Self {
         let mut content = Fold::new();
         match &operation.op {
-            Op::Put(value) | Op::Append(value) | Op::Cas { new: value, .. } => content.bytes(value.tag().as_bytes()),
+            Op::Put(value) | Op::Append(value) | Op::Cas { new: value, .. } => {
+                content.bytes(value.tag().as_bytes())
+            }
             Op::Get | Op::Delete => content.u64((operation.op == Op::Get).into()),
         }
         Self(mix(turn.plan.seed, turn.client.id, operation.key, operation.think.0, content.value()))
@@ -84,7 +87,9 @@ impl Sampler {
 
     /// One of the methods that fit, by their weights.
     pub(super) fn method(&mut self, has_handle: bool, fits: &dyn Fn(Promise) -> bool) -> Method {
-        let rows = ROWS.iter().filter(|row| (has_handle || !row.method.is_of_handle()) && fits(row.promise));
+        let rows = ROWS
+            .iter()
+            .filter(|row| (has_handle || !row.method.is_of_handle()) && fits(row.promise));
         let mut left = self.below(rows.clone().map(|row| row.weight).sum());
         for row in rows {
             let Some(rest) = left.checked_sub(row.weight) else { return row.method };
@@ -104,7 +109,8 @@ impl Sampler {
     }
 }
 
-/// The kinds of calls that a run makes. Those that cost much, or that would hide faults of other calls, are off in most runs.
+/// The kinds of calls that a run makes. Those that cost much, or that would hide faults of other
+/// calls, are off in most runs.
 #[derive(Clone, Copy)]
 pub struct Swarm {
     /// One of so many planned operations is followed by a further call.
@@ -139,7 +145,8 @@ impl Swarm {
             limits.codec.message_bytes_max = MESSAGE_BYTES;
         }
         if self.is_tight {
-            (limits.session_requests_max, limits.write_bytes, limits.answers_bytes_max) = (4, 256, 16 << 10);
+            (limits.session_requests_max, limits.write_bytes, limits.answers_bytes_max) =
+                (4, 256, 16 << 10);
         }
     }
 
@@ -169,7 +176,9 @@ impl Swarm {
         let mut command = Command::new(unique << 8 | sampler.below(256), sampler.pick(verbs));
         match command.verb {
             Verb::Get => "k1".clone_into(&mut command.key),
-            Verb::Tick if is_long => command.new = ".".repeat(sampler.pick(&[5 << 10, 5 << 10, 70 << 10, 1 << 20])),
+            Verb::Tick if is_long => {
+                command.new = ".".repeat(sampler.pick(&[5 << 10, 5 << 10, 70 << 10, 1 << 20]))
+            }
             _ => {}
         }
         Some(command)
@@ -192,7 +201,11 @@ impl Timeouts {
         match sampler.below(8) {
             0 => Self { limit_ns: None, drop_ns: span_ns, scale },
             1 | 2 => Self { limit_ns: span_ns, drop_ns: None, scale },
-            3..6 => Self { limit_ns: Some(scale.ns((500 + sampler.below(1_500)) * MS)), drop_ns: None, scale },
+            3..6 => Self {
+                limit_ns: Some(scale.ns((500 + sampler.below(1_500)) * MS)),
+                drop_ns: None,
+                scale,
+            },
             _ => Self { scale, ..Self::default() },
         }
     }
@@ -206,7 +219,12 @@ impl Timeouts {
     }
 
     /// Waits for a call, and reports it if it outlasts its limit.
-    pub async fn timed<T>(self, env: &Sim, name: &(dyn Display + Sync), call: impl Future<Output = T>) -> T {
+    pub async fn timed<T>(
+        self,
+        env: &Sim,
+        name: &(dyn Display + Sync),
+        call: impl Future<Output = T>,
+    ) -> T {
         let alarm = async {
             env.sleep(self.in_ns()).await;
             // A second sleep lets the call end first after a pause of its process.

@@ -1,4 +1,5 @@
-//! The table of the calls that are drawn. A test compares it with the public methods of `Raft` and `ClusterClient`.
+//! The table of the calls that are drawn. A test compares it with the public methods of `Raft` and
+//! `ClusterClient`.
 //!
 //! A new row needs an arm in [`super::making`], and its promise a rule in [`super::checks`].
 
@@ -40,7 +41,16 @@ macro_rules! methods {
             $($method,)*
         }
 
-        pub static ROWS: &[Row] = &[$(Row { method: Method::$method, name: $name, promise: Promise::$promise, weight: $weight },)*];
+        pub static ROWS: &[Row] = &[
+            $(
+                Row {
+                    method: Method::$method,
+                    name: $name,
+                    promise: Promise::$promise,
+                    weight: $weight
+                },
+            )*
+        ];
     };
 }
 
@@ -98,7 +108,11 @@ impl Method {
     pub const fn names_member(self) -> bool {
         matches!(
             self,
-            Self::HandOverTo | Self::ClientHandOverTo | Self::ClientStatus | Self::ClientCampaign | Self::ClientSnapshot
+            Self::HandOverTo
+                | Self::ClientHandOverTo
+                | Self::ClientStatus
+                | Self::ClientCampaign
+                | Self::ClientSnapshot
         )
     }
 
@@ -163,9 +177,13 @@ mod tests {
         let (mut calls, mut owner) = (BTreeSet::new(), None);
         for line in sources.lines() {
             if line.starts_with("impl") || line == "}" {
-                owner = ["Raft", "ClusterClient"].into_iter().find(|name| line.contains(&format!(" {name}<")));
+                owner = ["Raft", "ClusterClient"]
+                    .into_iter()
+                    .find(|name| line.contains(&format!(" {name}<")));
             }
-            let name = line.strip_prefix("    pub ").and_then(|rest| rest.split_once("fn ")?.1.split(['(', '<']).next());
+            let name = line
+                .strip_prefix("    pub ")
+                .and_then(|rest| rest.split_once("fn ")?.1.split(['(', '<']).next());
             calls.extend(owner.zip(name).map(|(owner, name)| format!("{owner}::{name}")));
         }
         calls
@@ -173,18 +191,30 @@ mod tests {
 
     #[test]
     fn each_public_call_is_drawn_or_excused() {
-        let root = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().find(|it| it.join("raft").is_dir()).expect("the workspace");
-        let drawn = ROWS.iter().filter(|row| row.weight > 0).filter_map(|row| row.name.split('(').next());
-        let mut known = BTreeSet::from_iter(drawn.chain(EXCUSED.iter().map(|(name, _)| *name)).map(str::to_owned));
+        let root = Path::new(env!("CARGO_MANIFEST_DIR"))
+            .ancestors()
+            .find(|it| it.join("raft").is_dir())
+            .expect("the workspace");
+        let drawn =
+            ROWS.iter().filter(|row| row.weight > 0).filter_map(|row| row.name.split('(').next());
+        let mut known = BTreeSet::from_iter(
+            drawn.chain(EXCUSED.iter().map(|(name, _)| *name)).map(str::to_owned),
+        );
         for (owner, names, folder) in ELSEWHERE {
             let code = sources(&root.join("sim/handles/src").join(folder));
             for name in names.split(' ') {
-                assert!([".", "::"].iter().any(|before| code.contains(&format!("{before}{name}("))), "{folder} lacks {name}");
+                assert!(
+                    [".", "::"].iter().any(|before| code.contains(&format!("{before}{name}("))),
+                    "{folder} lacks {name}"
+                );
                 known.insert(format!("{owner}::{name}"));
             }
         }
         let public = public_calls(&sources(&root.join("raft/src/server")));
         let odd = Vec::from_iter(public.symmetric_difference(&known));
-        assert!(odd.is_empty(), "found {odd:?} on one side only, expected a row or an excuse for each public call");
+        assert!(
+            odd.is_empty(),
+            "found {odd:?} on one side only, expected a row or an excuse for each public call"
+        );
     }
 }

@@ -1,7 +1,8 @@
 //! The calls that programs make on `Raft` and `ClusterClient`, and the checks of their promises.
 //!
-//! A planned operation goes from its `caller` to a process. There `serving` lets `draw` choose a row of `methods`, and `making` makes
-//! the call between two `reports`. `watching` follows a member's streams, and `spy` its state machine. `checks` judges the reports.
+//! A planned operation goes from its `caller` to a process. There `serving` lets `draw` choose a
+//! row of `methods`, and `making` makes the call between two `reports`. `watching` follows a
+//! member's streams, and `spy` its state machine. `checks` judges the reports.
 //! Not here: the calls that change the members ([`crate::operator`]).
 
 mod caller;

@@ -143,7 +143,9 @@ impl Invocation {
 
     /// Returns whether it is a command that must reach the leader, whichever member that is.
     pub fn needs_any_leader(&self) -> bool {
-        self.promise() == Promise::Command && self.term.is_none() && (self.link.is_none() || self.is_standard)
+        self.promise() == Promise::Command
+            && self.term.is_none()
+            && (self.link.is_none() || self.is_standard)
     }
 
     pub fn relies_on_lease(&self) -> bool {
@@ -153,7 +155,8 @@ impl Invocation {
 
 impl Return {
     pub fn is_refused_backup(&self) -> bool {
-        self.call.promise() == Promise::Backup && self.failure() == Some(&Failure::Refused(Refused::NoSnapshot))
+        self.call.promise() == Promise::Backup
+            && self.failure() == Some(&Failure::Refused(Refused::NoSnapshot))
     }
 
     pub fn found(&self) -> Option<&Success> {
@@ -166,7 +169,8 @@ impl Return {
 
     /// Returns whether the manual says that the call had no effect, and never will have.
     pub fn had_no_effect(&self) -> bool {
-        self.failure().is_some_and(|failure| !failure.is_unknown() && !matches!(failure, Failure::Answer(_)))
+        self.failure()
+            .is_some_and(|failure| !failure.is_unknown() && !matches!(failure, Failure::Answer(_)))
     }
 }
 
@@ -212,7 +216,12 @@ impl fmt::Display for Return {
             None => write!(f, "{} is dropped", self.call),
             Some(Err(failure)) => write!(f, "{} fails: {failure}", self.call),
             Some(Ok(found)) => {
-                write!(f, "{} returns {}", self.call, if found.text.is_empty() { "Ok" } else { &found.text })?;
+                write!(
+                    f,
+                    "{} returns {}",
+                    self.call,
+                    if found.text.is_empty() { "Ok" } else { &found.text }
+                )?;
                 found.index.iter().try_for_each(|index| write!(f, ", index {index}"))?;
                 found.nodes.iter().try_for_each(|node| write!(f, ", member {node}"))?;
                 found.members.iter().try_for_each(|member| write!(f, ", {member}"))?;
@@ -227,17 +236,23 @@ impl fmt::Display for Report {
         match self {
             Self::Invoked(call) => write!(f, "calls {call}"),
             Self::Returned(end) => end.fmt(f),
-            Self::Effected(effected) => match OWN_WORDS.get().and_then(|own| own.command(&effected.command)) {
-                Some(text) => {
-                    write!(f, "carries out `{text}` at entry {}", effected.at.index)?;
-                    let answer = OWN_WORDS.get().and_then(|own| own.answer(&effected.answer));
-                    answer.map_or(Ok(()), |answer| write!(f, " -> {answer}"))
+            Self::Effected(effected) => {
+                match OWN_WORDS.get().and_then(|own| own.command(&effected.command)) {
+                    Some(text) => {
+                        write!(f, "carries out `{text}` at entry {}", effected.at.index)?;
+                        let answer = OWN_WORDS.get().and_then(|own| own.answer(&effected.answer));
+                        answer.map_or(Ok(()), |answer| write!(f, " -> {answer}"))
+                    }
+                    None => write!(f, "carries out the command of entry {}", effected.at.index),
                 }
-                None => write!(f, "carries out the command of entry {}", effected.at.index),
-            },
-            Self::Told(Leadership { term, leader: Some(id), .. }) => write!(f, "is told that member {id} leads term {term}"),
+            }
+            Self::Told(Leadership { term, leader: Some(id), .. }) => {
+                write!(f, "is told that member {id} leads term {term}")
+            }
             Self::Told(Leadership { term, .. }) => write!(f, "is told of no leader in term {term}"),
-            Self::Tends { panics } => f.write_str(if *panics { "panics in `tend`" } else { "tends its state" }),
+            Self::Tends { panics } => {
+                f.write_str(if *panics { "panics in `tend`" } else { "tends its state" })
+            }
             Self::Overdue(call) => write!(f, "{call} is still under way"),
             Self::Contradiction(text) => f.write_str(text),
         }
@@ -265,7 +280,9 @@ impl HashEncode for Report {
     fn encode<S: Sink>(&self, sink: &mut S) {
         let (kind, number) = match self {
             Self::Invoked(call) => (0, call.method as u64),
-            Self::Returned(end) => (1, end.found().map_or(0, |found| 1 + found.index.unwrap_or_default())),
+            Self::Returned(end) => {
+                (1, end.found().map_or(0, |found| 1 + found.index.unwrap_or_default()))
+            }
             Self::Effected(effected) => (2, effected.at.index.0),
             Self::Told(leadership) => (3, leadership.term.0),
             Self::Tends { panics } => (4, (*panics).into()),

@@ -1,4 +1,5 @@
-//! A state machine around a member's own one. It reports each command that takes effect, whoever has sent it.
+//! A state machine around a member's own one. It reports each command that takes effect, whoever
+//! has sent it.
 
 use bytes::Bytes;
 use squall_raft::applier::erased::AnyMachine;
@@ -29,16 +30,25 @@ macro_rules! passed {
     };
 }
 
-#[deny(clippy::missing_trait_methods, reason = "a default would hide the method of the state machine inside")]
+#[deny(
+    clippy::missing_trait_methods,
+    reason = "a default would hide the method of the state machine inside"
+)]
 impl StateMachine for Spy {
     fn apply(&mut self, command: &[u8]) -> Bytes {
         self.inner.apply(command)
     }
 
     fn apply_at(&mut self, at: &Applying, command: &[u8]) -> Bytes {
-        let answer = self.inner.apply_at(at, store::spoil(&self.env, at, command).as_deref().unwrap_or(command));
+        let answer = self
+            .inner
+            .apply_at(at, store::spoil(&self.env, at, command).as_deref().unwrap_or(command));
         if self.failure().is_none() {
-            let effected = Effected { at: *at, command: Bytes::copy_from_slice(command), answer: answer.clone() };
+            let effected = Effected {
+                at: *at,
+                command: Bytes::copy_from_slice(command),
+                answer: answer.clone(),
+            };
             Report::Effected(Box::new(effected)).send(&self.env);
         }
         answer

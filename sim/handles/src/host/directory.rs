@@ -1,6 +1,7 @@
 //! The addresses, names and balancers of a run.
 //!
-//! An entry is about a host. So the port of an argument may be missing, and is ignored. A change affects only later connections.
+//! An entry is about a host. So the port of an argument may be missing, and is ignored. A change
+//! affects only later connections.
 
 use core::net::IpAddr;
 use std::sync::{Arc, Mutex, Weak};
@@ -52,7 +53,8 @@ struct Facts {
 }
 
 impl Directory {
-    /// Gives an IP address to a machine, and takes it from its former owner. A machine may have several.
+    /// Gives an IP address to a machine, and takes it from its former owner. A machine may have
+    /// several.
     pub fn bind(&self, address: &str, machine: NodeId) {
         self.set(address, Some(Entry::Machine(machine)));
     }
@@ -62,7 +64,8 @@ impl Directory {
         self.set(name, Some(Entry::Name(addresses)));
     }
 
-    /// Puts a balancer at an address. It only translates addresses, so packets take the link between the two ends.
+    /// Puts a balancer at an address. It only translates addresses, so packets take the link
+    /// between the two ends.
     pub fn balance(&self, address: &str, backends: Vec<String>, how: Balancing) {
         self.set(address, Some(Entry::Balancer(backends, how)));
     }
@@ -100,17 +103,25 @@ impl Directory {
 
     /// Breaks the connections between two machines. Their ends learn it with the next packet.
     pub fn reset(&self, one: NodeId, other: NodeId) {
-        lock(&self.0).connections.iter().filter_map(Weak::upgrade).for_each(|connection| connection.break_between(one, other));
+        lock(&self.0)
+            .connections
+            .iter()
+            .filter_map(Weak::upgrade)
+            .for_each(|connection| connection.break_between(one, other));
     }
 
     /// The addresses behind a name, with its port. The list is never empty.
     pub(super) fn look_up(&self, name: &str) -> io::Result<Vec<String>> {
         let (host, port) = split(name);
         match lock(&self.0).entry(name) {
-            Some(Entry::Name(all)) if !all.is_empty() => Ok(all.iter().map(|one| format!("{}:{port}", split(one).0)).collect()),
+            Some(Entry::Name(all)) if !all.is_empty() => {
+                Ok(all.iter().map(|one| format!("{}:{port}", split(one).0)).collect())
+            }
             Some(Entry::Machine(_) | Entry::Balancer(..)) => Ok(vec![name.to_owned()]),
             None if host.parse::<IpAddr>().is_ok() => Ok(vec![name.to_owned()]),
-            _ => Err(io::Error::other("failed to lookup address information: Name or service not known")),
+            _ => Err(io::Error::other(
+                "failed to lookup address information: Name or service not known",
+            )),
         }
     }
 
@@ -121,10 +132,19 @@ impl Directory {
     }
 
     /// Makes a connection to the machine behind an address, if there is one. `bits` are random.
-    pub(super) fn connect(&self, from: NodeId, address: &str, bits: u64) -> Option<Arc<Connection>> {
+    pub(super) fn connect(
+        &self,
+        from: NodeId,
+        address: &str,
+        bits: u64,
+    ) -> Option<Arc<Connection>> {
         let facts = &mut *lock(&self.0);
         let direct = facts.machine_at(address).filter(|_| facts.excluded != Some(from));
-        let to = if is_local(address) { from } else { direct.or_else(|| facts.backend(from, address, bits))? };
+        let to = if is_local(address) {
+            from
+        } else {
+            direct.or_else(|| facts.backend(from, address, bits))?
+        };
         facts.dialled += 1;
         let connection = Arc::new(Connection::new(facts.dialled, [from, to], address));
         facts.connections.retain(|known| known.strong_count() > 0);

@@ -1,7 +1,8 @@
 //! A member's folder and stores on the machine's disk.
 //!
-//! The stores work behind the adapters of production. Each of their calls waits for a disk operation that changes nothing, and
-//! fails if that one does. So a plan's disk faults make a store slow, stall it, and let it fail.
+//! The stores work behind the adapters of production. Each of their calls waits for a disk
+//! operation that changes nothing, and fails if that one does. So a plan's disk faults make a store
+//! slow, stall it, and let it fail.
 //!
 //! Not here: the disk and its faults ([`crate::disk`]). Read next: [`super::stores`].
 
@@ -26,7 +27,8 @@ const LATE_ONE_IN: u64 = 8;
 /// The longest delay of such an operation.
 const LATE_NS_MAX: u64 = 10 * MS;
 
-/// The file of the operations that stand for the calls of a store. It is durable before the first call, so a sync hides no bug.
+/// The file of the operations that stand for the calls of a store. It is durable before the first
+/// call, so a sync hides no bug.
 const STAND_IN: &str = "member";
 
 /// The stores that a member has of its own.
@@ -48,19 +50,26 @@ pub(super) struct Folder {
 
 impl Folder {
     pub(super) fn new(host: Arc<Host>, annex: Mounted) -> Self {
-        Self { store: Store::new(Arc::clone(&host), annex), host, given: GivenStores::default(), is_released: false.into() }
+        Self {
+            store: Store::new(Arc::clone(&host), annex),
+            host,
+            given: GivenStores::default(),
+            is_released: false.into(),
+        }
     }
 
     /// Moves a restored folder into the stores, and then uses them.
     ///
-    /// The move blocks on its disk. So it runs again for each operation, with the results of those before.
+    /// The move blocks on its disk. So it runs again for each operation, with the results of those
+    /// before.
     pub(super) async fn open_stores(&self, own: OwnStores) -> io::Result<()> {
         let log = || own.log.then(|| Box::new(self.store.clone()) as _);
         let snapshots = || own.snapshots.then(|| Box::new(self.store.clone()) as _);
         let (before, mut results) = (self.store.annex.with(|stored| stored.clone()), Vec::new());
         loop {
             let mut replay = Replay { results: results.iter(), next: None };
-            let moved = move_into_stores(&mut replay, self.host.boot.number, &mut log(), &mut snapshots());
+            let moved =
+                move_into_stores(&mut replay, self.host.boot.number, &mut log(), &mut snapshots());
             let Some(op) = replay.next else { break moved? };
             results.push(self.at_disk(op).await);
             self.store.annex.with(|stored| stored.clone_from(&before));
@@ -74,7 +83,11 @@ impl Folder {
         if is_for_snapshots && self.host.draw(Draw::Disk).is_multiple_of(LATE_ONE_IN) {
             self.host.sleep(below(self.host.draw(Draw::Disk), LATE_NS_MAX)).await;
         }
-        if self.given.takes(&op) { Box::pin(self.at_snapshot_store(op)).await } else { self.at_disk(op).await }
+        if self.given.takes(&op) {
+            Box::pin(self.at_snapshot_store(op)).await
+        } else {
+            self.at_disk(op).await
+        }
     }
 
     fn at_disk(&self, op: DiskOp) -> impl Future<Output = DiskResult> + use<> {
@@ -86,8 +99,12 @@ impl Folder {
     }
 
     async fn at_snapshot_store(&self, op: DiskOp) -> DiskResult {
-        let listed = if op == DiskOp::List { self.at_disk(DiskOp::List).await? } else { DiskReply::Done };
-        let (file, files) = (STAND_IN.into(), if let DiskReply::Files(files) = listed { files } else { Vec::new() });
+        let listed =
+            if op == DiskOp::List { self.at_disk(DiskOp::List).await? } else { DiskReply::Done };
+        let (file, files) = (
+            STAND_IN.into(),
+            if let DiskReply::Files(files) = listed { files } else { Vec::new() },
+        );
         let stand_in = match op {
             DiskOp::Read { .. } | DiskOp::List => DiskOp::Read { file, offset: 0, len: 0 },
             // Otherwise a single error would always hit the first step of a snapshot.
@@ -125,7 +142,8 @@ impl Folder {
     }
 }
 
-/// A disk that knows the results of the first operations. It notes the next one, and fails from there on.
+/// A disk that knows the results of the first operations. It notes the next one, and fails from
+/// there on.
 struct Replay<'a> {
     results: std::slice::Iter<'a, DiskResult>,
     next: Option<DiskOp>,

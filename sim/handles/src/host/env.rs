@@ -103,7 +103,8 @@ impl Sim {
         self.0.host.queue(Queued::Own(own));
     }
 
-    /// Names a function that sees each command which this process gives to `apply`. The first function stays.
+    /// Names a function that sees each command which this process gives to `apply`. The first
+    /// function stays.
     pub fn on_submit(&self, see: super::OnSubmit) {
         self.0.host.on_submit.get_or_init(|| see);
     }
@@ -165,8 +166,10 @@ impl Env for Sim {
         }
         let View { host, apply_time_ns, .. } = &*self.0;
         let bits = host.draw(Draw::Work);
-        let late_ns = if bits.is_multiple_of(LATE_WORK_ONE_IN) { below(bits, LATE_WORK_NS_MAX) } else { 0 };
-        let took_ns: u64 = commands.map(|index| duration_ns(*apply_time_ns, host.boot.entropy, index)).sum();
+        let late_ns =
+            if bits.is_multiple_of(LATE_WORK_ONE_IN) { below(bits, LATE_WORK_NS_MAX) } else { 0 };
+        let took_ns: u64 =
+            commands.map(|index| duration_ns(*apply_time_ns, host.boot.entropy, index)).sum();
         self.work_for(late_ns + took_ns, work);
     }
 
@@ -191,7 +194,8 @@ impl Env for Sim {
     }
 
     async fn certificate_problem(&self) -> Option<String> {
-        self.has(Defect::Certificate).then(|| "the certificate of this member expires soon".to_owned())
+        self.has(Defect::Certificate)
+            .then(|| "the certificate of this member expires soon".to_owned())
     }
 
     fn disk(&self, op: DiskOp) -> impl Future<Output = DiskResult> + Send {

@@ -1,7 +1,9 @@
-//! The operating system of a simulated process: tasks, timers, TCP and a disk, over the inputs and effects of the world.
+//! The operating system of a simulated process: tasks, timers, TCP and a disk, over the inputs and
+//! effects of the world.
 //!
-//! A process owns a [`Runtime`]. It passes each input on, and then calls [`Runtime::run`]. Its tasks see a [`Sim`].
-//! A run has one thread. The locks and atomics here exist only because an `Env` must be `Sync`.
+//! A process owns a [`Runtime`]. It passes each input on, and then calls [`Runtime::run`]. Its
+//! tasks see a [`Sim`]. A run has one thread. The locks and atomics here exist only because an
+//! `Env` must be `Sync`.
 //!
 //! Not here: the programs that run on it. Read next: the modules in the order of their declaration.
 
@@ -69,7 +71,8 @@ enum Queued {
     Own(Own),
 }
 
-/// The purpose of a draw. Each one has its own sequence, so that one more poll changes no member's id.
+/// The purpose of a draw. Each one has its own sequence, so that one more poll changes no member's
+/// id.
 #[derive(Clone, Copy)]
 enum Draw {
     Entropy,
@@ -114,7 +117,8 @@ impl Host {
     }
 }
 
-/// One boot of a machine. Dropping it kills the process: the tasks are dropped, and nothing that they do then leaves it.
+/// One boot of a machine. Dropping it kills the process: the tasks are dropped, and nothing that
+/// they do then leaves it.
 pub struct Runtime {
     host: Arc<Host>,
     executor: Executor,
@@ -174,7 +178,11 @@ impl Runtime {
 
     /// Handles the result of a disk operation.
     pub fn disk_done(&mut self, op: OpId, result: DiskResult) {
-        let at = self.at_disk.iter().position(|(begun, _)| *begun == op).expect("a disk ends only operations of this boot");
+        let at = self
+            .at_disk
+            .iter()
+            .position(|(begun, _)| *begun == op)
+            .expect("a disk ends only operations of this boot");
         let (_, done) = self.at_disk.swap_remove(at);
         // The task may have ended.
         drop(done.send(result));
@@ -206,14 +214,17 @@ impl Runtime {
     /// The time of the next [`Self::run`], unless an input comes first.
     #[must_use]
     pub fn deadline(&self) -> Option<LocalTime> {
-        Some(LocalTime(self.sockets.deadline_ns(self.executor.deadline_ns()))).filter(|at| at.0 != NEVER)
+        Some(LocalTime(self.sockets.deadline_ns(self.executor.deadline_ns())))
+            .filter(|at| at.0 != NEVER)
     }
 }
 
 impl Drop for Runtime {
     fn drop(&mut self) {
         // The kernel refuses packets for a killed process. A machine without power is silent.
-        self.host.directory.set_refusing(self.host.me, self.host.draw(Draw::Network).is_multiple_of(2));
+        self.host
+            .directory
+            .set_refusing(self.host.me, self.host.draw(Draw::Network).is_multiple_of(2));
         // Tasks and outputs refer to the host, so they would keep each other alive.
         let orders = lock(&self.host.orders).take();
         drop((orders, std::mem::take(&mut self.executor)));

@@ -1,6 +1,7 @@
 //! A packet of a connection, as a message of the world.
 //!
-//! Its label and its words are those of the driver's frames in it. They are decoded only if a fault or a trace asks.
+//! Its label and its words are those of the driver's frames in it. They are decoded only if a fault
+//! or a trace asks.
 
 use std::fmt;
 
@@ -10,7 +11,10 @@ use squall_raft::process::{Label, Lane, MessageLabel};
 use squall_raft::server::codec::{Incoming, Limits, Receiver};
 
 use super::stream::End;
-use {crate::systems::engine::words::Answered, crate::systems::engine::words::Payloads, crate::systems::engine::words::Requested};
+use {
+    crate::systems::engine::words::Answered, crate::systems::engine::words::Payloads,
+    crate::systems::engine::words::Requested,
+};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
@@ -79,7 +83,13 @@ impl Label for Packet {
 /// Without the bytes, because an application may encode equal values in different ways.
 impl HashEncode for Packet {
     fn encode<S: Sink>(&self, sink: &mut S) {
-        tagged_pair_with(sink, self.kind as u64, self.to.connection.number, self.number, self.payload_bytes());
+        tagged_pair_with(
+            sink,
+            self.kind as u64,
+            self.to.connection.number,
+            self.number,
+            self.payload_bytes(),
+        );
     }
 }
 
@@ -87,15 +97,21 @@ impl fmt::Display for Packet {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut parts = Vec::from_iter(self.items().map(|item| match item {
             Incoming::Message(message) => message.to_string(),
-            Incoming::Request { id, request } => format!("request {id}: {}", Requested(&request, Payloads::Length)),
-            Incoming::Reply { id, reply } => format!("reply {id}: {}", Answered(&reply, Payloads::Length)),
+            Incoming::Request { id, request } => {
+                format!("request {id}: {}", Requested(&request, Payloads::Length))
+            }
+            Incoming::Reply { id, reply } => {
+                format!("reply {id}: {}", Answered(&reply, Payloads::Length))
+            }
             Incoming::Hello(_) => "hello".to_owned(),
             Incoming::Ping => "ping".to_owned(),
             _ => "an unknown message".to_owned(),
         }));
         match self.kind {
             Kind::Connect => parts.push(format!("connect to {}", self.to.connection.address)),
-            Kind::Data if parts.is_empty() => parts.push(format!("data of {} bytes", self.bytes.len())),
+            Kind::Data if parts.is_empty() => {
+                parts.push(format!("data of {} bytes", self.bytes.len()))
+            }
             Kind::Data => {}
             _ => parts.push(self.name().to_owned()),
         }

@@ -1,6 +1,7 @@
 //! The kernel's part of TCP: listeners, retransmissions and resets.
 //!
-//! A killed process sends nothing, so its connections stay half open. The other end learns of it only when it sends.
+//! A killed process sends nothing, so its connections stay half open. The other end learns of it
+//! only when it sends.
 //!
 //! Not here: the bytes of a connection ([`super::stream`]).
 
@@ -85,12 +86,19 @@ impl Sockets {
     }
 
     fn watch(&mut self, host: &Host, from: End, number: u64, pause_ns: u64) {
-        self.flights.push(Flight { from, number, due_ns: host.now_ns().saturating_add(pause_ns), pause_ns });
+        self.flights.push(Flight {
+            from,
+            number,
+            due_ns: host.now_ns().saturating_add(pause_ns),
+            pause_ns,
+        });
     }
 
     fn send(&mut self, host: &Host, packet: Packet, out: &mut dyn FnMut(Out)) {
         match packet.to.machine() {
-            to if to == host.me => self.loopback.push_back((host.now_ns().saturating_add(LOOPBACK_NS), packet)),
+            to if to == host.me => {
+                self.loopback.push_back((host.now_ns().saturating_add(LOOPBACK_NS), packet))
+            }
             to => out(Out::Send { to, packet }),
         }
     }
@@ -114,8 +122,10 @@ impl Sockets {
     fn retransmit(&mut self, host: &Host, from: End, pause_ns: u64, out: &mut dyn FnMut(Out)) {
         let packet = from.signal(Kind::Retransmit);
         let pause_max_ns = self.first_pause_ns().saturating_mul(RETRANSMIT_FACTOR_MAX);
-        let gives_up = from.is_gone() && (pause_ns == pause_max_ns || packet.to.is_new() || packet.to.is_gone());
-        // The world drops packets for a machine without a process, so its kernel's reset comes from here.
+        let gives_up = from.is_gone()
+            && (pause_ns == pause_max_ns || packet.to.is_new() || packet.to.is_gone());
+        // The world drops packets for a machine without a process, so its kernel's reset comes from
+        // here.
         if gives_up || host.directory.is_refusing(packet.to.machine()) {
             return self.reset(&from);
         }
@@ -126,7 +136,8 @@ impl Sockets {
 
     /// The time at which a packet is due, if that is before `latest_ns`.
     pub(super) fn deadline_ns(&self, latest_ns: u64) -> u64 {
-        let missing = self.flights.iter().filter(|flight| flight.is_missing()).map(|flight| flight.due_ns);
+        let missing =
+            self.flights.iter().filter(|flight| flight.is_missing()).map(|flight| flight.due_ns);
         missing.chain(self.loopback.front().map(|(due_ns, _)| *due_ns)).fold(latest_ns, u64::min)
     }
 }
@@ -134,7 +145,10 @@ impl Sockets {
 /// Hands a new connection to the listener at its port. Returns false if there is none.
 fn accept(host: &Arc<Host>, end: &End, number: u64) -> bool {
     let ports = &mut *lock(&host.ports);
-    let Some(port) = ports.iter_mut().find(|port| port.number == split(&end.connection.address).1) else { return false };
+    let Some(port) = ports.iter_mut().find(|port| port.number == split(&end.connection.address).1)
+    else {
+        return false;
+    };
     let is_taken = !end.other().is_gone() && end.take(Kind::Retransmit, number);
     if is_taken {
         port.backlog.push_back(Stream::open(host, end.clone()));
@@ -170,7 +184,11 @@ impl Listener {
             _ => Some(port.to_owned()).filter(is_free),
         };
         let port = port.ok_or(ErrorKind::AddrInUse)?;
-        ports.push(Port { number: port.clone(), backlog: VecDeque::new(), acceptor: Waker::noop().clone() });
+        ports.push(Port {
+            number: port.clone(),
+            backlog: VecDeque::new(),
+            acceptor: Waker::noop().clone(),
+        });
         Ok(Self { host: Arc::clone(host), ip: ip.to_owned(), port })
     }
 }
@@ -181,7 +199,10 @@ impl env::Listener for Listener {
     fn accept(&mut self) -> impl Future<Output = io::Result<Stream>> + Send {
         poll_fn(|context| {
             let ports = &mut *lock(&self.host.ports);
-            let port = ports.iter_mut().find(|port| port.number == self.port).expect("a listener keeps its port");
+            let port = ports
+                .iter_mut()
+                .find(|port| port.number == self.port)
+                .expect("a listener keeps its port");
             port.acceptor.clone_from(context.waker());
             port.backlog.pop_front().map_or(Poll::Pending, |stream| Poll::Ready(Ok(stream)))
         })

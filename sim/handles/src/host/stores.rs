@@ -1,6 +1,7 @@
 //! A user's stores, which take all liberties of their contracts, and the file `peers`.
 //!
-//! Reads end early, removals are put off, and a call that fails may have had a part of its effect, or all of it.
+//! Reads end early, removals are put off, and a call that fails may have had a part of its effect,
+//! or all of it.
 //! Not here: the time of a call, and the cause of a failure ([`super::disk`]).
 
 use std::io::{self, Read, Write};
@@ -38,7 +39,8 @@ impl Store {
         result
     }
 
-    /// Takes the first steps of a write, perhaps none or all. They stay if the process dies now, or the write fails.
+    /// Takes the first steps of a write, perhaps none or all. They stay if the process dies now, or
+    /// the write fails.
     pub(super) fn tear(&self, batch: &LogBatch) {
         self.take_steps(batch, self.below(batch.records().count() + 3));
     }
@@ -47,13 +49,18 @@ impl Store {
     fn take_steps(&self, batch: &LogBatch, steps: usize) {
         let (count, kept) = (batch.records().count(), batch.kept());
         self.annex.with(|Stored { state, records, .. }| {
-            records.extend(batch.records().take(steps).map(|(index, record)| (index, record.clone())));
+            records
+                .extend(batch.records().take(steps).map(|(index, record)| (index, record.clone())));
             if steps > count {
                 *state = Some(batch.state().clone());
             }
             if steps > count + 1 {
-                while let Some(&index) =
-                    records.keys().next().into_iter().chain(records.keys().next_back()).find(|at| !kept.contains(at))
+                while let Some(&index) = records
+                    .keys()
+                    .next()
+                    .into_iter()
+                    .chain(records.keys().next_back())
+                    .find(|at| !kept.contains(at))
                 {
                     records.remove(&index);
                 }
@@ -71,7 +78,11 @@ impl Store {
     }
 
     fn check(&self) -> io::Result<()> {
-        if self.fails.load(Relaxed) { Err(io::Error::other("the disk of the store has failed")) } else { Ok(()) }
+        if self.fails.load(Relaxed) {
+            Err(io::Error::other("the disk of the store has failed"))
+        } else {
+            Ok(())
+        }
     }
 }
 
@@ -85,7 +96,9 @@ impl LogStore for Store {
         let (count, mut bytes) = (self.some_of(indexes.clone().count()), 0);
         let records = indexes.take(count).map_while(|index| {
             let record = self.annex.with(|stored| stored.records.get(&index).cloned());
-            record.filter(|_| bytes < bytes_max.max(1)).inspect(|record| bytes += record.len() as u64)
+            record
+                .filter(|_| bytes < bytes_max.max(1))
+                .inspect(|record| bytes += record.len() as u64)
         });
         Ok(records.collect())
     }
@@ -103,19 +116,25 @@ impl SnapshotStore for Store {
 
     fn list(&mut self) -> io::Result<Vec<(LogId, u64)>> {
         self.check()?;
-        Ok(self.annex.with(|stored| stored.snapshots.iter().map(|(last, bytes)| (*last, bytes.len() as u64)).collect()))
+        Ok(self.annex.with(|stored| {
+            stored.snapshots.iter().map(|(last, bytes)| (*last, bytes.len() as u64)).collect()
+        }))
     }
 
     fn open(&mut self, last: LogId, offset: u64) -> io::Result<Box<dyn Read + Send>> {
         self.check()?;
-        let found = self.annex.with(|stored| stored.snapshots.iter().find(|(known, _)| *known == last).cloned());
+        let found = self
+            .annex
+            .with(|stored| stored.snapshots.iter().find(|(known, _)| *known == last).cloned());
         let mut bytes = io::Cursor::new(found.ok_or(io::ErrorKind::NotFound)?.1);
         bytes.set_position(offset);
         Ok(Box::new(Reader(self.clone(), bytes)))
     }
 
     fn remove(&mut self, last: LogId) -> io::Result<()> {
-        self.check().map(|()| self.annex.with(|stored| stored.snapshots.retain(|(known, _)| *known != last)))
+        self.check().map(|()| {
+            self.annex.with(|stored| stored.snapshots.retain(|(known, _)| *known != last))
+        })
     }
 }
 
@@ -152,7 +171,10 @@ impl SnapshotSink for Draft {
         if store.check().is_ok() || store.below(2) == 0 {
             store.annex.with(|Stored { snapshots, .. }| {
                 snapshots.retain(|(known, _)| *known != last);
-                snapshots.insert(snapshots.partition_point(|(known, _)| *known > last), (last, bytes.into()));
+                snapshots.insert(
+                    snapshots.partition_point(|(known, _)| *known > last),
+                    (last, bytes.into()),
+                );
             });
         }
         store.check()

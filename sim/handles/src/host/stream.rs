@@ -1,7 +1,8 @@
 //! A TCP connection as its two processes see it.
 //!
-//! Both ends share one value. Written bytes wait there, and the reader gets them once their packet and all earlier ones have
-//! arrived. The sender sees there what has arrived, so no acknowledgement costs an event. No end ever wakes a task of the other.
+//! Both ends share one value. Written bytes wait there, and the reader gets them once their packet
+//! and all earlier ones have arrived. The sender sees there what has arrived, so no acknowledgement
+//! costs an event. No end ever wakes a task of the other.
 //!
 //! Not here: listeners, retransmissions and resets ([`super::sockets`]).
 
@@ -30,7 +31,8 @@ const CHUNK_BYTES: usize = 1 << 10;
 /// One of so many reads returns only a part of the available bytes.
 const SHORT_READ_ONE_IN: u64 = 32;
 
-/// The time until a dial fails if no machine has the address: at a router, or after the attempts of ARP.
+/// The time until a dial fails if no machine has the address: at a router, or after the attempts of
+/// ARP.
 const UNREACHABLE_NS: [u64; 2] = [MS, 3_000 * MS];
 
 /// The state of both ends. The end that has dialled comes first in each pair.
@@ -50,7 +52,8 @@ struct Socket {
     is_queued: bool,
     /// The number of the last packet from this end.
     sent: u64,
-    /// The bytes for this end with the numbers of their packets, also of those that have not arrived.
+    /// The bytes for this end with the numbers of their packets, also of those that have not
+    /// arrived.
     incoming: VecDeque<(u64, Bytes)>,
     /// The bytes that the other end has written and this one has not read.
     unread: usize,
@@ -77,12 +80,19 @@ impl Socket {
         Poll::Pending
     }
 
-    /// Moves the bytes of the packets up to `arrived` into a buffer. Returns whether there were any.
+    /// Moves the bytes of the packets up to `arrived` into a buffer. Returns whether there were
+    /// any.
     fn read(&mut self, host: &Host, arrived: u64, buffer: &mut ReadBuf<'_>) -> bool {
         let before = self.unread;
-        while let Some((_, bytes)) = self.incoming.front_mut().filter(|(number, _)| *number <= arrived) {
+        while let Some((_, bytes)) =
+            self.incoming.front_mut().filter(|(number, _)| *number <= arrived)
+        {
             let bits = host.draw(Draw::Schedule);
-            let len = if bits.is_multiple_of(SHORT_READ_ONE_IN) { position(bits, bytes.len()) + 1 } else { bytes.len() };
+            let len = if bits.is_multiple_of(SHORT_READ_ONE_IN) {
+                position(bits, bytes.len()) + 1
+            } else {
+                bytes.len()
+            };
             let len = len.min(buffer.remaining());
             buffer.put_slice(&bytes[..len]);
             self.unread -= len;
@@ -98,7 +108,13 @@ impl Socket {
 
 impl Connection {
     pub(super) fn new(number: u64, machines: [NodeId; 2], address: &str) -> Self {
-        Self { number, address: address.to_owned(), machines, arrived: Default::default(), sockets: Mutex::default() }
+        Self {
+            number,
+            address: address.to_owned(),
+            machines,
+            arrived: Default::default(),
+            sockets: Mutex::default(),
+        }
     }
 
     pub(super) fn break_between(&self, one: NodeId, other: NodeId) {
@@ -188,7 +204,8 @@ impl End {
     pub(super) fn take(&self, kind: Kind, number: u64) -> bool {
         self.with(|own, _| {
             own.highest = own.highest.max(number);
-            let closes_gap = number == self.arrived() + 1 || kind == Kind::Retransmit && number > self.arrived();
+            let closes_gap =
+                number == self.arrived() + 1 || kind == Kind::Retransmit && number > self.arrived();
             if closes_gap && !own.is_gone {
                 self.connection.arrived[self.side].store(own.highest, Relaxed);
                 own.wake();
@@ -224,15 +241,20 @@ impl Stream {
     }
 
     pub(super) async fn dial(host: &Arc<Host>, address: &str) -> io::Result<Self> {
-        let (address, bits) = (host.directory.look_up(address)?.swap_remove(0), host.draw(Draw::Network));
+        let (address, bits) =
+            (host.directory.look_up(address)?.swap_remove(0), host.draw(Draw::Network));
         let Some(connection) = host.directory.connect(host.me, &address, bits) else {
             host.sleep(UNREACHABLE_NS[position(bits, UNREACHABLE_NS.len())]).await;
             return Err(ErrorKind::HostUnreachable.into());
         };
         let stream = Self::open(host, End { connection, side: 0 });
         let is_open = || stream.end.arrived() > 0;
-        poll_fn(|context| stream.end.with(|own, _| if is_open() || own.is_reset { Poll::Ready(()) } else { own.wait(context) }))
-            .await;
+        poll_fn(|context| {
+            stream.end.with(|own, _| {
+                if is_open() || own.is_reset { Poll::Ready(()) } else { own.wait(context) }
+            })
+        })
+        .await;
         if is_open() { Ok(stream) } else { Err(ErrorKind::ConnectionRefused.into()) }
     }
 
@@ -274,23 +296,36 @@ impl Drop for Stream {
 }
 
 impl AsyncRead for Stream {
-    fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+    fn poll_read(
+        self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
         let arrived = self.end.arrived();
         self.end.with(|own, other| {
             let was_full = own.unread == WINDOW_BYTES;
-            if own.read(&self.host, arrived, buffer) || own.last.is_some_and(|last| last <= arrived) {
+            if own.read(&self.host, arrived, buffer) || own.last.is_some_and(|last| last <= arrived)
+            {
                 if was_full && other.writer.is_some() {
                     self.queue_flush(own);
                 }
                 return Poll::Ready(Ok(()));
             }
-            if own.is_reset { Poll::Ready(Err(ErrorKind::ConnectionReset.into())) } else { own.wait(context) }
+            if own.is_reset {
+                Poll::Ready(Err(ErrorKind::ConnectionReset.into()))
+            } else {
+                own.wait(context)
+            }
         })
     }
 }
 
 impl AsyncWrite for Stream {
-    fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+    fn poll_write(
+        self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
         self.end.with(|own, other| {
             if own.is_reset || own.is_shut {
                 return Poll::Ready(Err(ErrorKind::BrokenPipe.into()));

@@ -1,9 +1,11 @@
 //! The executor and its timers.
 //!
-//! The ready tasks are a set of bits, from which the seed picks the next one. So the order of wakes decides nothing, which matters
-//! because tokio's `watch` draws that order from the operating system.
+//! The ready tasks are a set of bits, from which the seed picks the next one. So the order of wakes
+//! decides nothing, which matters because tokio's `watch` draws that order from the operating
+//! system.
 //!
-//! Each task has one alarm: the earliest sleep of its last poll. So a sleep needs no entry in a queue, and no destructor.
+//! Each task has one alarm: the earliest sleep of its last poll. So a sleep needs no entry in a
+//! queue, and no destructor.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -64,7 +66,8 @@ impl Wake for ReadyBit {
 
 impl Executor {
     pub(super) fn add(&mut self, number: u64, future: LocalFuture) {
-        let at = self.slots.iter().position(|slot| slot.future.is_none()).unwrap_or_else(|| self.grow());
+        let at =
+            self.slots.iter().position(|slot| slot.future.is_none()).unwrap_or_else(|| self.grow());
         let slot = &mut self.slots[at];
         (slot.number, slot.future) = (number, Some(future));
         slot.waker.wake_by_ref();
@@ -87,26 +90,36 @@ impl Executor {
     pub(super) fn run(&mut self, host: &Host) {
         let now_ns = host.now_ns();
         if self.deadline_ns <= now_ns {
-            let due = self.slots.iter().zip(&self.alarms_ns).filter(|(_, alarm_ns)| **alarm_ns <= now_ns);
+            let due =
+                self.slots.iter().zip(&self.alarms_ns).filter(|(_, alarm_ns)| **alarm_ns <= now_ns);
             due.for_each(|(slot, _)| slot.waker.wake_by_ref());
         }
         let is_idle = (0..POLLS_MAX).any(|_| {
             self.take_orders(host);
             self.pick(host).map(|at| self.poll(host, at)).is_none()
         });
-        assert!(is_idle, "found tasks that wake each other {POLLS_MAX} times at one instant, expected them to wait");
+        assert!(
+            is_idle,
+            "found tasks that wake each other {POLLS_MAX} times at one instant, expected them to \
+             wait"
+        );
         self.deadline_ns = self.alarms_ns.iter().copied().fold(NEVER, u64::min);
     }
 
     fn take_orders(&mut self, host: &Host) {
         while host.has_orders.load(Relaxed) {
             host.has_orders.store(false, Relaxed);
-            let mut orders = lock(&host.orders).replace(std::mem::take(&mut self.orders)).unwrap_or_default();
+            let mut orders =
+                lock(&host.orders).replace(std::mem::take(&mut self.orders)).unwrap_or_default();
             for order in orders.drain(..) {
                 match order {
                     TaskRequest::Spawn(number, future) => self.add(number, future),
                     TaskRequest::Abort(number) => {
-                        self.slots.iter().position(|slot| slot.number == number).into_iter().for_each(|at| self.end(at));
+                        self.slots
+                            .iter()
+                            .position(|slot| slot.number == number)
+                            .into_iter()
+                            .for_each(|at| self.end(at));
                     }
                 }
             }
@@ -116,9 +129,14 @@ impl Executor {
 
     /// Takes a drawn task out of the ready ones.
     fn pick(&self, host: &Host) -> Option<usize> {
-        let (nth, word) = self.ready.iter().enumerate().find(|(_, word)| word.load(Relaxed) != 0)?;
+        let (nth, word) =
+            self.ready.iter().enumerate().find(|(_, word)| word.load(Relaxed) != 0)?;
         let ready = word.load(Relaxed);
-        let skipped = if ready.is_power_of_two() { 0 } else { position(host.draw(Draw::Schedule), ready.count_ones() as usize) };
+        let skipped = if ready.is_power_of_two() {
+            0
+        } else {
+            position(host.draw(Draw::Schedule), ready.count_ones() as usize)
+        };
         let bit = (0..skipped).fold(ready, |rest, _| rest & (rest - 1)).trailing_zeros();
         word.store(ready & !(1 << bit), Relaxed);
         Some(nth * WORD + bit as usize)
@@ -181,7 +199,8 @@ pub(super) struct Sleep {
 }
 
 impl Sleep {
-    /// A combinator with wakers of its own polls only the futures that were woken. So a further task wakes this one.
+    /// A combinator with wakers of its own polls only the futures that were woken. So a further
+    /// task wakes this one.
     #[cold]
     fn wake_later(&self, waker: Waker) {
         let sleep = self.host.sleep_until(self.until_ns);

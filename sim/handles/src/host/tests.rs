@@ -1,4 +1,5 @@
-//! The cases that runs rarely meet, or in which they would hide a mistake: a full window, a leak, a broken contract.
+//! The cases that runs rarely meet, or in which they would hide a mistake: a full window, a leak, a
+//! broken contract.
 
 use std::cell::RefCell;
 use std::io::{self, ErrorKind};
@@ -21,7 +22,11 @@ struct Pair {
 }
 
 fn boot(machine: u64, entropy: u64, directory: &Directory) -> Runtime {
-    Runtime::new(NodeId(machine), Boot { now: LocalTime(0), entropy, number: BootNumber(1) }, directory.clone())
+    Runtime::new(
+        NodeId(machine),
+        Boot { now: LocalTime(0), entropy, number: BootNumber(1) },
+        directory.clone(),
+    )
 }
 
 impl Pair {
@@ -43,7 +48,10 @@ impl Pair {
     }
 
     /// Runs both machines until the client's task has ended.
-    fn client<T: 'static>(&mut self, task: impl AsyncFnOnce(Sim) -> io::Result<T> + 'static) -> Result<T, ErrorKind> {
+    fn client<T: 'static>(
+        &mut self,
+        task: impl AsyncFnOnce(Sim) -> io::Result<T> + 'static,
+    ) -> Result<T, ErrorKind> {
         let (result, env) = (Rc::new(RefCell::new(None)), self.machines[0].env());
         let place = Rc::clone(&result);
         self.machines[0].spawn_local(async move { drop(place.replace(Some(task(env).await))) });
@@ -63,14 +71,21 @@ impl Pair {
 
     fn step(&mut self) {
         if self.packets.is_empty() {
-            self.now_ns = self.machines.iter().filter_map(Runtime::deadline).min().expect("no task waits for ever").0;
+            self.now_ns = self
+                .machines
+                .iter()
+                .filter_map(Runtime::deadline)
+                .min()
+                .expect("no task waits for ever")
+                .0;
             return;
         }
         let bits = self.machines[0].host.draw(Draw::Entropy);
         let packet = self.packets.swap_remove(position(bits, self.packets.len()));
         self.packets.extend((bits % 4 == 1).then(|| packet.clone()));
         if !bits.is_multiple_of(4) {
-            self.machines[usize::from(packet.to.machine().0 == 1)].packet(packet.to.other().machine(), packet);
+            self.machines[usize::from(packet.to.machine().0 == 1)]
+                .packet(packet.to.other().machine(), packet);
         }
     }
 }
@@ -81,7 +96,8 @@ fn bytes_arrive_once_and_in_order_and_a_slow_reader_holds_the_writer_back() {
     for seed in 0..30 {
         let bytes = Rc::clone(&sent);
         let echo = Pair::new(seed).client(async move |env| {
-            let ((mut from, mut to), mut echo) = (tokio::io::split(env.dial(SERVER).await?), Vec::new());
+            let ((mut from, mut to), mut echo) =
+                (tokio::io::split(env.dial(SERVER).await?), Vec::new());
             let write = async {
                 for part in bytes.chunks(30_000) {
                     to.write_all(part).await?;
@@ -107,8 +123,14 @@ fn a_killed_process_leaks_nothing_and_its_successor_resets_and_refuses() {
         assert_eq!(killed.strong_count(), 0);
         let read = pair.client(async move |_| stream.write_u8(1).await.and(stream.read_u8().await));
         assert_eq!(read, Err(ErrorKind::ConnectionReset));
-        assert_eq!(pair.client(async |env| env.dial(SERVER).await.map(drop)), Err(ErrorKind::ConnectionRefused));
-        assert_eq!(pair.client(async |env| env.dial("10.0.0.9:1").await.map(drop)), Err(ErrorKind::HostUnreachable));
+        assert_eq!(
+            pair.client(async |env| env.dial(SERVER).await.map(drop)),
+            Err(ErrorKind::ConnectionRefused)
+        );
+        assert_eq!(
+            pair.client(async |env| env.dial("10.0.0.9:1").await.map(drop)),
+            Err(ErrorKind::HostUnreachable)
+        );
     }
 }
 

@@ -1,4 +1,5 @@
-//! The operator's requests to a program, which carries them out by public calls: of its handle, or outside of a new client.
+//! The operator's requests to a program, which carries them out by public calls: of its handle, or
+//! outside of a new client.
 //!
 //! Not here: their choice ([`super::members`], [`super::jobs`]).
 
@@ -58,7 +59,9 @@ pub(crate) async fn answer(local: Rc<Local>, Order { call, key }: Order) -> Repl
                 Call::Add(address) => $on.add(address).await.map(Answer::Member),
                 Call::AddLearner(address) => $on.add_learner(address).await.map(Answer::Member),
                 Call::Remove(who) => $on.remove(who.clone()).await.map(Answer::Member),
-                Call::Replace(who, address) => $on.replace(who.clone(), address).await.map(Answer::Member),
+                Call::Replace(who, address) => {
+                    $on.replace(who.clone(), address).await.map(Answer::Member)
+                }
                 Call::Change(change) => $on.change((**change).clone()).await.map(|()| Answer::Done),
                 Call::Shutdown | Call::Backup => Err(Failure::Stopped),
             }
@@ -69,7 +72,9 @@ pub(crate) async fn answer(local: Rc<Local>, Order { call, key }: Order) -> Repl
             let member = member.within(timeout.limit());
             return timeout.timed(&local.env, &call, async { change!(member) }).await;
         }
-        let client = ClusterClient::connect_as_operator(local.env.clone(), ENTRANCE).await?.within(timeout.limit());
+        let client = ClusterClient::connect_as_operator(local.env.clone(), ENTRANCE)
+            .await?
+            .within(timeout.limit());
         if matches!(call, Call::Backup) {
             return fetch_backup(&client).await.map(|(_, bytes)| Answer::Backup(bytes.into()));
         }
@@ -78,7 +83,8 @@ pub(crate) async fn answer(local: Rc<Local>, Order { call, key }: Order) -> Repl
     let result = match (&call, local.member()) {
         (Call::Shutdown, Some(member)) => {
             // Another part of a service may shut its clone down at the same time.
-            let second = async { if key.is_multiple_of(2) { member.shutdown().await } else { Ok(()) } };
+            let second =
+                async { if key.is_multiple_of(2) { member.shutdown().await } else { Ok(()) } };
             let (first, second) = tokio::join!(biased; member.shutdown(), second);
             Some(first.and(second).map(|()| Answer::Done))
         }

@@ -1,6 +1,7 @@
 //! Decides whether the deployment explains the exit of a process.
 //!
-//! Not here: exits that a disk fault explains (`run::phases::supervisor`), and panics of commands ([`super::problems`]).
+//! Not here: exits that a disk fault explains (`run::phases::supervisor`), and panics of commands
+//! ([`super::problems`]).
 
 use squall_raft::server::TooNew;
 use squall_raft::server::env::JoinFailure;
@@ -25,7 +26,8 @@ const JOIN_NS: u64 = 30 * SECOND_NS;
 const PROGRESS_NS: u64 = SECOND_NS / 2;
 
 impl Operator {
-    /// Returns whether the deployment explains the exit of a process, and then plans its restart. Otherwise its disk must explain it.
+    /// Returns whether the deployment explains the exit of a process, and then plans its restart.
+    /// Otherwise its disk must explain it.
     pub(super) fn exited(&mut self, cx: &mut Cx<'_>, machine: u64) -> bool {
         self.watch_strangers(cx);
         self.machine_mut(machine).exited_ns = Some(cx.now_ns());
@@ -34,7 +36,11 @@ impl Operator {
         let blames_lag = matches!(exit, Exit::NotStarted(_, Some(JoinFailure::Lagging)));
         let makes_progress = cx.judge.health.chart(machine).applied_ns + PROGRESS_NS > cx.now_ns();
         if blames_lag && !has_clock_jumped(cx) && makes_progress {
-            fail(cx, "starts", format!("node {machine} gives its join up while it applies entries"));
+            fail(
+                cx,
+                "starts",
+                format!("node {machine} gives its join up while it applies entries"),
+            );
         }
 
         let Some(mark) = self.explain(cx, machine, &exit) else {
@@ -42,7 +48,8 @@ impl Operator {
             return false;
         };
         let is_requested = matches!(mark, Mark::MemberShutDown | Mark::RemovedMemberStopped);
-        let excuse = if mark == Mark::ImpostorHalted { Excuse::Impostor } else { Excuse::RefusedMember };
+        let excuse =
+            if mark == Mark::ImpostorHalted { Excuse::Impostor } else { Excuse::RefusedMember };
         cx.excuses(excuse, !is_requested);
         cx.judge.sight.marks.hit(mark);
 
@@ -72,8 +79,11 @@ impl Operator {
 
         if let Some(halted) = exit.halted() {
             return match kind {
-                // A removal may finish an upgrade, and the old member may still get the next commands.
-                _ if is_removed && halted.too_new() == Some(TooNew::Command) => Some(Mark::RemovedMemberStopped),
+                // A removal may finish an upgrade, and the old member may still get the next
+                // commands.
+                _ if is_removed && halted.too_new() == Some(TooNew::Command) => {
+                    Some(Mark::RemovedMemberStopped)
+                }
                 _ if is_too_old => Some(Mark::OldProgramHalted),
                 Kind::Impostor => Some(Mark::ImpostorHalted),
                 Kind::SecondCopy => Some(Mark::RivalRefused),
@@ -82,8 +92,12 @@ impl Operator {
         }
 
         let error = match exit {
-            Exit::Ended(Failure::Stopped) if state.is_told_to_stop => return Some(Mark::MemberShutDown),
-            Exit::Ended(Failure::Removed) if is_removed && !launch.keep_running => return Some(Mark::RemovedMemberStopped),
+            Exit::Ended(Failure::Stopped) if state.is_told_to_stop => {
+                return Some(Mark::MemberShutDown);
+            }
+            Exit::Ended(Failure::Removed) if is_removed && !launch.keep_running => {
+                return Some(Mark::RemovedMemberStopped);
+            }
             Exit::Ended(_) => return None,
             Exit::NotStarted(error, _) => &**error,
         };
@@ -93,10 +107,14 @@ impl Operator {
         match error {
             BuildError::Removed if is_removed => Some(Mark::RemovedMemberStopped),
             BuildError::Contradiction(_) if is_too_old => Some(Mark::OldProgramRefused),
-            BuildError::Contradiction(_) if kind == Kind::SecondCopy || may_yield() => Some(Mark::RivalRefused),
+            BuildError::Contradiction(_) if kind == Kind::SecondCopy || may_yield() => {
+                Some(Mark::RivalRefused)
+            }
             BuildError::Join(_) if has_waited && kind != Kind::Joined => Some(Mark::JoinTimedOut),
             // The node has not found itself among the addresses of a name.
-            BuildError::Settings(_) if has_waited && launch.advertise.is_none() => Some(Mark::JoinTimedOut),
+            BuildError::Settings(_) if has_waited && launch.advertise.is_none() => {
+                Some(Mark::JoinTimedOut)
+            }
             _ => None,
         }
     }
@@ -116,18 +134,23 @@ impl Operator {
         };
         // The node's clock may run fast.
         let shortest_ns = limit_ns / 5 * 4;
-        has_clock_jumped(cx) || state.started_ns.is_some_and(|at_ns| cx.now_ns() - at_ns >= shortest_ns)
+        has_clock_jumped(cx)
+            || state.started_ns.is_some_and(|at_ns| cx.now_ns() - at_ns >= shortest_ns)
     }
 
-    /// Returns whether a member of its list has served, within its reach, during the whole start of a machine.
+    /// Returns whether a member of its list has served, within its reach, during the whole start of
+    /// a machine.
     fn has_met_peer(&self, cx: &Cx<'_>, machine: u64) -> bool {
         let (state, roster) = (self.machine(machine), &cx.judge.roster);
         let is_peer = |other: u64| {
             let is_listed = state.launch.join.iter().any(|address| self.site.is_at(other, address));
-            is_listed && roster.seat(other).serves && self.machine(other).served_ns < state.started_ns
+            is_listed
+                && roster.seat(other).serves
+                && self.machine(other).served_ns < state.started_ns
         };
         self.site.settings.late_names.0 == 0
-            && calm_despite(cx, &|what, _| is_crash(what)) > cx.now_ns() - state.started_ns.unwrap_or(0)
+            && calm_despite(cx, &|what, _| is_crash(what))
+                > cx.now_ns() - state.started_ns.unwrap_or(0)
             && roster.of_main().any(|(other, _)| is_peer(other))
     }
 }

@@ -1,7 +1,8 @@
-//! The operator's planned work. A job begins when the last one is done and all members serve, as the manual demands.
-//! A hasty operator does not wait for members that are down.
+//! The operator's planned work. A job begins when the last one is done and all members serve, as
+//! the manual demands. A hasty operator does not wait for members that are down.
 //!
-//! Other faults do not wait for a job. Not here: the calls that follow ([`super::members`]), and new clusters ([`super::recovery`]).
+//! Other faults do not wait for a job. Not here: the calls that follow ([`super::members`]), and
+//! new clusters ([`super::recovery`]).
 
 use squall_raft::types::NodeId;
 
@@ -42,13 +43,25 @@ pub(super) enum Stage {
 impl Job {
     pub fn of(action: SystemAction<'_>) -> Option<Self> {
         let (fault, asked, machines, places) = match action {
-            SystemAction::Deployment { fault, nodes, .. } => (fault, None, nodes.to_vec(), Vec::new()),
-            SystemAction::AdminRequest { fault, to, order: actions::Order::Members { nodes, .. } } => {
-                (fault, to, nodes.clone(), Vec::new())
+            SystemAction::Deployment { fault, nodes, .. } => {
+                (fault, None, nodes.to_vec(), Vec::new())
             }
-            SystemAction::AdminRequest { fault, to, order: actions::Order::Change { voters, learners, without } } => {
-                let groups = [(voters, Place::Voter), (learners, Place::Learner), (without, Place::Off)];
-                let (machines, places) = groups.iter().flat_map(|(all, place)| all.iter().map(|it| (*it, *place))).unzip();
+            SystemAction::AdminRequest {
+                fault,
+                to,
+                order: actions::Order::Members { nodes, .. },
+            } => (fault, to, nodes.clone(), Vec::new()),
+            SystemAction::AdminRequest {
+                fault,
+                to,
+                order: actions::Order::Change { voters, learners, without },
+            } => {
+                let groups =
+                    [(voters, Place::Voter), (learners, Place::Learner), (without, Place::Off)];
+                let (machines, places) = groups
+                    .iter()
+                    .flat_map(|(all, place)| all.iter().map(|it| (*it, *place)))
+                    .unzip();
                 (fault, to, machines, places)
             }
             _ => return None,
@@ -60,7 +73,11 @@ impl Job {
 impl Operator {
     pub(super) fn work(&mut self, cx: &mut Cx<'_>) {
         match std::mem::take(&mut self.stage) {
-            Stage::Stopping(job, _) if job.machines.iter().all(|machine| cx.is_down(NodeId(*machine))) => self.stopped(cx, &job),
+            Stage::Stopping(job, _)
+                if job.machines.iter().all(|machine| cx.is_down(NodeId(*machine))) =>
+            {
+                self.stopped(cx, &job)
+            }
             Stage::Recovering(recovery) => self.recover(cx, recovery),
             stage => self.stage = stage,
         }
@@ -72,7 +89,8 @@ impl Operator {
         }
         let Some(job) = self.waiting.pop_front() else { return };
         let (fault, key) = (job.fault, cx.plan.faults[job.fault as usize].key());
-        self.draws = Entropy::new(cx.plan.seed).stream(Owner::Operator, key.wrapping_add(job.machines.len() as u64));
+        self.draws = Entropy::new(cx.plan.seed)
+            .stream(Owner::Operator, key.wrapping_add(job.machines.len() as u64));
         (self.changes.asked, self.changes.is_general) = (job.asked, self.draws.below(4) == 0);
         self.machines.iter_mut().for_each(|machine| machine.other_folders.forget_backups());
         let has_begun = self.begin_job(cx, job);
@@ -84,20 +102,28 @@ impl Operator {
         self.site.with(|slot| slot.place.is_wanted() && slot.version == OLD).first().copied()
     }
 
-    /// After the healing, restarts one old member after the other with the new program. Otherwise newer commands would be
-    /// refused for ever.
+    /// After the healing, restarts one old member after the other with the new program. Otherwise
+    /// newer commands would be refused for ever.
     pub(super) fn finish_upgrade(&mut self, cx: &mut Cx<'_>) {
         if cx.is_in_safety_phase() || !self.begins_old() {
             return;
         }
-        let upgrade = (0..).zip(&cx.plan.faults).find(|(_, fault)| matches!(fault.what, What::Upgrade(_)));
-        if let (Some(machine), Some((fault, _))) = (self.old_machine().filter(|_| self.is_whole(cx)), upgrade) {
-            self.stop_for(cx, Job { fault, machines: vec![machine], places: Vec::new(), asked: None });
+        let upgrade =
+            (0..).zip(&cx.plan.faults).find(|(_, fault)| matches!(fault.what, What::Upgrade(_)));
+        if let (Some(machine), Some((fault, _))) =
+            (self.old_machine().filter(|_| self.is_whole(cx)), upgrade)
+        {
+            self.stop_for(
+                cx,
+                Job { fault, machines: vec![machine], places: Vec::new(), asked: None },
+            );
         }
     }
 
     fn is_fit(&self, cx: &Cx<'_>, machine: u64) -> bool {
-        cx.judge.roster.seat(machine).serves && !folders::is_damaged(cx, machine) && self.machine(machine).other_folders.is_idle()
+        cx.judge.roster.seat(machine).serves
+            && !folders::is_damaged(cx, machine)
+            && self.machine(machine).other_folders.is_idle()
     }
 
     pub(super) fn is_whole(&self, cx: &Cx<'_>) -> bool {
@@ -106,17 +132,21 @@ impl Operator {
             && self.unfinished(cx).is_none()
     }
 
-    /// Returns whether a hasty operator begins a job. Members may be down, but each must be able to return with its folder.
+    /// Returns whether a hasty operator begins a job. Members may be down, but each must be able to
+    /// return with its folder.
     fn dares(&self, cx: &Cx<'_>, what: &What) -> bool {
         let orphans = match what {
             What::Restart(_) | What::Upgrade(_) | What::Rollback(_) => &self.changes.abandoned[..],
             What::Revive(_) | What::Unmount(_) | What::Stranger(_) => return false,
             _ => &[],
         };
-        // The operator waits for a start that is in flight, or a rolling job would skip that machine.
+        // The operator waits for a start that is in flight, or a rolling job would skip that
+        // machine.
         let is_starting = |it: u64| !cx.judge.roster.seat(it).serves && !cx.faults().holds_down(it);
-        let can_return = |it: u64| !folders::is_damaged(cx, it) && self.machine(it).other_folders.is_idle();
-        self.site.wanted().into_iter().all(|it| can_return(it) && !is_starting(it)) && self.unfinished_but(cx, orphans).is_none()
+        let can_return =
+            |it: u64| !folders::is_damaged(cx, it) && self.machine(it).other_folders.is_idle();
+        self.site.wanted().into_iter().all(|it| can_return(it) && !is_starting(it))
+            && self.unfinished_but(cx, orphans).is_none()
     }
 
     /// Members may also move while others join.
@@ -126,20 +156,34 @@ impl Operator {
             return self.is_whole(cx) || self.site.settings.hasty && self.dares(cx, what);
         }
         let is_ready = |it: u64| match self.machine(it).folder.kind {
-            Kind::Joined => self.is_fit(cx, it) && self.must_serve(it) && self.machine(it).folder.removed_ns.is_none(),
+            Kind::Joined => {
+                self.is_fit(cx, it)
+                    && self.must_serve(it)
+                    && self.machine(it).folder.removed_ns.is_none()
+            }
             kind => kind == Kind::Joining && self.machine(it).other_folders.is_idle(),
         };
         matches!(self.stage, Stage::Idle)
             && !self.changes.is_calling()
             && self.site.with(|slot| slot.place != Place::Off).into_iter().all(is_ready)
             && job.machines.iter().any(|it| self.is_fit(cx, *it) || !self.must_serve(*it))
-            && self.site.wanted().into_iter().all(|it| job.machines.contains(&it) || self.can_be_found(cx, it))
+            && self
+                .site
+                .wanted()
+                .into_iter()
+                .all(|it| job.machines.contains(&it) || self.can_be_found(cx, it))
     }
 
-    /// Returns whether members that move have the address of this one, in their list or in their log. Its own addresses of them
-    /// become wrong, and the manual demands one right address between them.
+    /// Returns whether members that move have the address of this one, in their list or in their
+    /// log. Its own addresses of them become wrong, and the manual demands one right address
+    /// between them.
     fn can_be_found(&self, cx: &Cx<'_>, machine: u64) -> bool {
-        let logged = cx.judge.operator.members().zip(id_of(cx, machine)).and_then(|(members, id)| members.address(id));
+        let logged = cx
+            .judge
+            .operator
+            .members()
+            .zip(id_of(cx, machine))
+            .and_then(|(members, id)| members.address(id));
         self.site.slot(machine).is_listed && self.site.settings.join != Join::Seed
             || self.machine(machine).folder.kind != Kind::Joined
             || logged.is_some_and(|address| self.site.is_at(machine, address))
@@ -149,12 +193,18 @@ impl Operator {
     fn begin_job(&mut self, cx: &mut Cx<'_>, mut job: Job) -> bool {
         let what = &cx.plan.faults[job.fault as usize].what;
         match *what {
-            What::Scale { machines, manual, .. } => return self.scale(cx, machines.low, manual.low),
-            What::Members(_) | What::Change { .. } | What::Ask { .. } => return self.rearrange(cx, &job),
-            What::Upgrade(_) => job.machines.retain(|machine| self.site.slot(*machine).version == OLD),
-            What::Rollback(_) => {
-                job.machines.retain(|machine| self.site.slot(*machine).version == NEW && self.site.may_go_back())
+            What::Scale { machines, manual, .. } => {
+                return self.scale(cx, machines.low, manual.low);
             }
+            What::Members(_) | What::Change { .. } | What::Ask { .. } => {
+                return self.rearrange(cx, &job);
+            }
+            What::Upgrade(_) => {
+                job.machines.retain(|machine| self.site.slot(*machine).version == OLD)
+            }
+            What::Rollback(_) => job.machines.retain(|machine| {
+                self.site.slot(*machine).version == NEW && self.site.may_go_back()
+            }),
             _ => {}
         }
         job.machines.retain(|machine| cx.judge.roster.seat(*machine).serves);
@@ -162,9 +212,13 @@ impl Operator {
         match *what {
             What::Restore(_) => return self.begin_restore(job),
             What::Revive(_) => return self.lose_quorum(cx, first),
-            What::Unmount(_) | What::Stranger(_) => return self.displace(cx, &job, matches!(what, What::Stranger(_))),
+            What::Unmount(_) | What::Stranger(_) => {
+                return self.displace(cx, &job, matches!(what, What::Stranger(_)));
+            }
             What::Move { .. } => {}
-            _ if job.machines.len() > 1 => self.waiting.push_front(Job { machines: job.machines.split_off(1), ..job.clone() }),
+            _ if job.machines.len() > 1 => {
+                self.waiting.push_front(Job { machines: job.machines.split_off(1), ..job.clone() })
+            }
             _ => {}
         }
         if self.begin_surge(cx, first, what) {
@@ -172,7 +226,8 @@ impl Operator {
         }
         if let What::Replace { manual, .. } = *what {
             // A join needs a quorum of the old members.
-            let is_needed = self.site.slot(first).place == Place::Voter && self.site.voters().len() < 3;
+            let is_needed =
+                self.site.slot(first).place == Place::Voter && self.site.voters().len() < 3;
             match self.site.with(|slot| slot.place == Place::Off).first() {
                 Some(&spare) if is_needed || manual.low && self.draws.below(2) == 0 => {
                     self.place(cx, spare, self.site.slot(first).place, manual.low);
@@ -200,7 +255,10 @@ impl Operator {
         if seat.serves {
             self.machine_mut(machine).is_told_to_stop = true;
             self.machine_mut(machine).led_term = seat.leads.then_some(seat.term);
-            cx.request(NodeId(machine), Request::Order(Order { call: Call::Shutdown, key: self.draws.below(2) }));
+            cx.request(
+                NodeId(machine),
+                Request::Order(Order { call: Call::Shutdown, key: self.draws.below(2) }),
+            );
         }
     }
 
@@ -218,23 +276,33 @@ impl Operator {
             _ => {}
         }
         for &machine in &job.machines {
-            let pause_ns = self.draws.between(0, cx.plan.engine.election_timeout.high.0) * self.draws.below(2);
+            let pause_ns =
+                self.draws.between(0, cx.plan.engine.election_timeout.high.0) * self.draws.below(2);
             self.machine_mut(machine).held_until_ns = Some(cx.now_ns() + pause_ns);
         }
     }
 
-    /// With `reuse`, several machines exchange their addresses, and a single one gets an abandoned address.
+    /// With `reuse`, several machines exchange their addresses, and a single one gets an abandoned
+    /// address.
     fn give_addresses(&mut self, cx: &Cx<'_>, machines: &[u64], reuse: bool) {
-        let mut hosts = Vec::from_iter(machines.iter().map(|machine| self.site.slot(*machine).host));
+        let mut hosts =
+            Vec::from_iter(machines.iter().map(|machine| self.site.slot(*machine).host));
         hosts.rotate_left(1);
         if hosts.len() == 1 {
-            hosts =
-                Vec::from_iter((1..=self.site.hosts).rfind(|host| self.site.all().all(|it| self.site.slot(it).host != *host)));
+            hosts = Vec::from_iter(
+                (1..=self.site.hosts)
+                    .rfind(|host| self.site.all().all(|it| self.site.slot(it).host != *host)),
+            );
         }
         for (at, machine) in machines.iter().enumerate() {
             let old = hosts.get(at).copied().filter(|_| reuse);
             self.site.hosts += u64::from(old.is_none());
-            self.site.put_at(*machine, old.unwrap_or(self.site.hosts), cx.now_ns(), &mut self.draws);
+            self.site.put_at(
+                *machine,
+                old.unwrap_or(self.site.hosts),
+                cx.now_ns(),
+                &mut self.draws,
+            );
         }
     }
 
@@ -242,16 +310,21 @@ impl Operator {
     fn replace(&mut self, cx: &mut Cx<'_>, machine: u64, is_manual: bool) {
         let place = self.site.slot(machine).place;
         // Without a full list, a join waits 10 s for the old voter. Most operators do not.
-        let is_slow = !matches!(self.site.settings.join, Join::List | Join::Names) && self.draws.below(8) > 0;
+        let is_slow =
+            !matches!(self.site.settings.join, Join::List | Join::Names) && self.draws.below(8) > 0;
         self.changes.touched.extend(id_of(cx, machine).filter(|_| is_slow));
-        self.changes.leaving.extend(id_of(cx, machine).filter(|_| is_manual || is_slow || place == Place::Learner));
+        self.changes
+            .leaving
+            .extend(id_of(cx, machine).filter(|_| is_manual || is_slow || place == Place::Learner));
         self.site.slot_mut(machine).place = Place::Off;
         self.place(cx, machine, place, is_manual);
     }
 
     fn scale(&mut self, cx: &mut Cx<'_>, count: u64, is_manual: bool) -> bool {
         let before = self.site.wanted().len() as u64;
-        for (machine, _) in self.site.with(|slot| slot.place == Place::Off).into_iter().zip(before..count) {
+        for (machine, _) in
+            self.site.with(|slot| slot.place == Place::Off).into_iter().zip(before..count)
+        {
             self.place(cx, machine, Place::Voter, is_manual);
         }
         while let wanted = self.site.wanted()
@@ -279,15 +352,32 @@ impl Operator {
         has_changed
     }
 
-    /// Changes the intention for a machine. Returns false if it has that place, or is the last voter.
-    pub(super) fn place(&mut self, cx: &mut Cx<'_>, machine: u64, place: Place, is_manual: bool) -> bool {
+    /// Changes the intention for a machine. Returns false if it has that place, or is the last
+    /// voter.
+    pub(super) fn place(
+        &mut self,
+        cx: &mut Cx<'_>,
+        machine: u64,
+        place: Place,
+        is_manual: bool,
+    ) -> bool {
         match (self.site.slot(machine).place, place) {
-            (before, _) if before == place || before == Place::Leaving || self.site.voters() == [machine] => return false,
+            (before, _)
+                if before == place
+                    || before == Place::Leaving
+                    || self.site.voters() == [machine] =>
+            {
+                return false;
+            }
             (Place::Off, _) => {
                 self.site.install(machine, place, cx.now_ns(), &mut self.draws);
                 self.site.slot_mut(machine).is_manual = is_manual;
                 self.give_new_folder(cx, machine);
-                if self.site.is_upgraded && self.site.may_go_back() && !is_manual && self.draws.below(2) == 0 {
+                if self.site.is_upgraded
+                    && self.site.may_go_back()
+                    && !is_manual
+                    && self.draws.below(2) == 0
+                {
                     self.site.go_back(machine);
                 }
             }

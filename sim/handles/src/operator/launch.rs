@@ -1,6 +1,8 @@
-//! The command line of a machine: the settings of its builder, its stores, and the version of its program.
+//! The command line of a machine: the settings of its builder, its stores, and the version of its
+//! program.
 //!
-//! Not here: the engine's settings, which the plan has, and the choice of these values ([`super::site`]).
+//! Not here: the engine's settings, which the plan has, and the choice of these values
+//! ([`super::site`]).
 
 use std::time::Duration;
 
@@ -44,7 +46,11 @@ pub struct Launch {
 impl Launch {
     /// Passes all settings but the stores and the version to a builder.
     pub fn apply<M: Replicated>(&self, builder: Builder<M>) -> Builder<M> {
-        let mut builder = builder.trust_the_network().name(&self.name).listen(&self.listen).join(self.join.clone());
+        let mut builder = builder
+            .trust_the_network()
+            .name(&self.name)
+            .listen(&self.listen)
+            .join(self.join.clone());
         builder = self.advertise.iter().fold(builder.may_found(self.may_found), Builder::advertise);
         builder = self.expect_nodes.into_iter().fold(builder, Builder::expect_nodes);
         builder = self.voters.into_iter().fold(builder, Builder::voters);

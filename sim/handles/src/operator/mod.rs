@@ -1,6 +1,8 @@
-//! The life of a deployment: an operator who follows the manual, and the checks of the manual's promises to that operator.
+//! The life of a deployment: an operator who follows the manual, and the checks of the manual's
+//! promises to that operator.
 //!
-//! Faults change the operator's intention. The operator looks at the deployment at a fixed pace, and works towards it.
+//! Faults change the operator's intention. The operator looks at the deployment at a fixed pace,
+//! and works towards it.
 //!
 //! | file | job |
 //! | --- | --- |
@@ -80,7 +82,8 @@ pub(super) struct Operator {
     generation: u64,
     /// The last time at which a stranger could pass for the cluster with the data.
     rival_ns: Option<u64>,
-    /// The term and the members' entry with which only dead members have delayed an upgrade, and the time since when.
+    /// The term and the members' entry with which only dead members have delayed an upgrade, and
+    /// the time since when.
     delayed: Option<((u64, u64), u64)>,
 }
 
@@ -124,17 +127,22 @@ impl HandleHooks {
             Notice::Inject(SystemAction::OperatorError { node, fault, error }) => {
                 operator.plan_operator_error(cx, node, fault, error)
             }
-            Notice::Inject(SystemAction::Deployment { fault, nodes, begins }) if symptoms::defect_of(cx, fault).is_some() => {
+            Notice::Inject(SystemAction::Deployment { fault, nodes, begins })
+                if symptoms::defect_of(cx, fault).is_some() =>
+            {
                 self.set_defect(cx, fault, if begins { nodes } else { &[] });
             }
-            Notice::Inject(SystemAction::Deployment { fault, begins: false, .. }) => operator.end_displacement(cx, fault),
+            Notice::Inject(SystemAction::Deployment { fault, begins: false, .. }) => {
+                operator.end_displacement(cx, fault)
+            }
             Notice::Inject(action) => operator.waiting.extend(Job::of(action)),
             Notice::Answered(_, report::Reply::Order(reply)) => operator.answered(cx, reply),
             Notice::Heals => {
                 cx.excuses(Excuse::BusyOperator, !operator.waiting.is_empty());
                 operator.waiting.clear();
                 operator.finish_recovery(cx);
-                // The run is about to send the clients to its healthy quorum, which has the machines that are off, too.
+                // The run is about to send the clients to its healthy quorum, which has the
+                // machines that are off, too.
                 cx.wake(cx.now_ns(), START_ALARM, 0);
             }
             _ => {}
@@ -144,8 +152,12 @@ impl HandleHooks {
     pub(super) fn operator_agrees(&mut self, cx: &mut Cx<'_>, proposal: &Proposal<'_>) -> bool {
         self.operator.read_news(cx);
         match *proposal {
-            Proposal::Start(node) => node.0 > cx.plan.nodes || self.operator.prepare_start(cx, node.0),
-            Proposal::Restart(node) => !problems::exited_at_panic(cx, node.0) && !self.operator.exited(cx, node.0),
+            Proposal::Start(node) => {
+                node.0 > cx.plan.nodes || self.operator.prepare_start(cx, node.0)
+            }
+            Proposal::Restart(node) => {
+                !problems::exited_at_panic(cx, node.0) && !self.operator.exited(cx, node.0)
+            }
             Proposal::DiskFault(_, fault) => self.operator.admits(cx, fault),
             Proposal::StopClients | Proposal::End { .. } => true,
         }
@@ -153,13 +165,25 @@ impl HandleHooks {
 
     /// The operator's demand that a healed deployment does not meet, if there is one.
     pub(super) fn operator_unmet(&self, cx: &Cx<'_>) -> Option<String> {
-        let old = || self.operator.old_machine().map(|machine| format!("the upgrade has not reached node {machine}"));
-        self.operator.unfinished(cx).or_else(old).filter(|_| cx.node_ids().all(|node| cx.is_well(self, node)))
+        let old = || {
+            self.operator
+                .old_machine()
+                .map(|machine| format!("the upgrade has not reached node {machine}"))
+        };
+        self.operator
+            .unfinished(cx)
+            .or_else(old)
+            .filter(|_| cx.node_ids().all(|node| cx.is_well(self, node)))
     }
 
     fn start_due(&mut self, cx: &mut Cx<'_>) {
         for node in cx.node_ids() {
-            let is_due = self.operator.machine_mut(node.0).held_until_ns.take_if(|at_ns| *at_ns <= cx.now_ns()).is_some();
+            let is_due = self
+                .operator
+                .machine_mut(node.0)
+                .held_until_ns
+                .take_if(|at_ns| *at_ns <= cx.now_ns())
+                .is_some();
             if is_due && !cx.faults().holds_down(node.0) {
                 cx.start(self, node);
             }
@@ -172,7 +196,8 @@ impl Operator {
         let mut draws = Entropy::new(plan.seed).stream(Owner::Operator, 1);
         let site = Site::new(plan, directory.clone(), &mut draws);
         let machine = |_| {
-            let held_until_ns = Some(draws.between(0, site.settings.stagger.0)).filter(|at_ns| *at_ns > 0);
+            let held_until_ns =
+                Some(draws.between(0, site.settings.stagger.0)).filter(|at_ns| *at_ns > 0);
             Machine { held_until_ns, ..Machine::default() }
         };
         let machines = (0..plan.nodes).map(machine).collect();
@@ -197,13 +222,21 @@ impl Operator {
         self.site.slot(machine).place.is_wanted()
     }
 
-    /// Returns whether the operator leaves the cluster in service: no restore is in flight, and no member has an outdated address.
+    /// Returns whether the operator leaves the cluster in service: no restore is in flight, and no
+    /// member has an outdated address.
     pub fn is_at_rest(&self, cx: &Cx<'_>) -> bool {
         let has_moved = |machine: u64| {
-            let logged = cx.judge.operator.members().zip(id_of(cx, machine)).and_then(|(members, id)| members.address(id));
+            let logged = cx
+                .judge
+                .operator
+                .members()
+                .zip(id_of(cx, machine))
+                .and_then(|(members, id)| members.address(id));
             logged.is_some_and(|address| !self.site.is_at(machine, address))
         };
-        !matches!(self.stage, Stage::Recovering(_)) && !self.site.is_wrong && !self.site.all().any(has_moved)
+        !matches!(self.stage, Stage::Recovering(_))
+            && !self.site.is_wrong
+            && !self.site.all().any(has_moved)
     }
 
     /// True if the machines begin with the old version of the program.
@@ -223,7 +256,13 @@ impl Operator {
         for at_ns in self.machines.iter().filter_map(|machine| machine.held_until_ns) {
             cx.wake(at_ns, START_ALARM, 0);
         }
-        for (_, fault) in cx.plan.faults.iter().zip(0..).filter(|(fault, _)| matches!(fault.what, What::Deploy { .. })) {
+        for (_, fault) in cx
+            .plan
+            .faults
+            .iter()
+            .zip(0..)
+            .filter(|(fault, _)| matches!(fault.what, What::Deploy { .. }))
+        {
             cx.tried(fault, true);
         }
         self.look(cx);
@@ -235,7 +274,9 @@ impl Operator {
         self.check_problems(cx);
         self.check_memories(cx);
         self.check_upgrade(cx);
-        if self.site.is_wrong && (cx.now_ns() >= self.site.settings.wrong_until.0 || !cx.is_in_safety_phase()) {
+        if self.site.is_wrong
+            && (cx.now_ns() >= self.site.settings.wrong_until.0 || !cx.is_in_safety_phase())
+        {
             self.site.correct();
             self.site.all().for_each(|machine| self.restart(cx, machine));
         }
@@ -252,10 +293,14 @@ impl Operator {
 
     /// Tells the clients which cluster and machines to ask.
     fn direct_clients(&self, cx: &mut Cx<'_>) {
-        let is_ours = |machine: &u64| self.site.slot(*machine).place != Place::Off && self.machine(*machine).folder.is_ours();
+        let is_ours = |machine: &u64| {
+            self.site.slot(*machine).place != Place::Off && self.machine(*machine).folder.is_ours()
+        };
         let is_asked = |node: &NodeId| cx.is_in_safety_phase() || cx.faults().is_well(node.0);
         let asked = Vec::from_iter(self.site.all().filter(is_ours).map(NodeId).filter(is_asked));
-        cx.clients.callers_mut().for_each(|caller| caller.cluster = self.cluster.or(caller.cluster));
+        cx.clients
+            .callers_mut()
+            .for_each(|caller| caller.cluster = self.cluster.or(caller.cluster));
         if !asked.is_empty() {
             cx.clients.asked = asked;
         }
@@ -263,7 +308,8 @@ impl Operator {
 
     /// Gives a machine its folder and its command line. Returns false if it stays as it is.
     fn prepare_start(&mut self, cx: &mut Cx<'_>, machine: u64) -> bool {
-        let is_held = self.site.slot(machine).place == Place::Off || self.machine(machine).held_until_ns.is_some();
+        let is_held = self.site.slot(machine).place == Place::Off
+            || self.machine(machine).held_until_ns.is_some();
         if is_held || !cx.is_down(NodeId(machine)) {
             return false;
         }

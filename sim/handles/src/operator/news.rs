@@ -55,11 +55,17 @@ impl Inbox {
             (Report::Is { .. }, _) => News::Booted,
             (Report::Node(Observation::Recovered { .. }), _) => News::Recovered,
             (Report::Node(Observation::SnapshotTaken { last, .. }), _) => News::TookSnapshot(*last),
-            (Report::Node(Observation::Admitted { member, start: Some(_) }), _) => News::Admits(*member),
-            (Report::Call(calls::Report::Returned(end)), _) if end.found().is_some_and(|found| !found.backup.is_empty()) => {
+            (Report::Node(Observation::Admitted { member, start: Some(_) }), _) => {
+                News::Admits(*member)
+            }
+            (Report::Call(calls::Report::Returned(end)), _)
+                if end.found().is_some_and(|found| !found.backup.is_empty()) =>
+            {
                 News::BackedUp(Arc::clone(end))
             }
-            (Report::Call(calls::Report::Returned(end)), _) if end.is_refused_backup() => News::BackupRefused(end.took_ns),
+            (Report::Call(calls::Report::Returned(end)), _) if end.is_refused_backup() => {
+                News::BackupRefused(end.took_ns)
+            }
             (Report::Serves, _) => News::Serves,
             (Report::Exits(_), Some(_)) => News::ExitsAsLeader,
             (Report::Members(after, since), Some(before)) => {

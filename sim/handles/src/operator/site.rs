@@ -1,4 +1,5 @@
-//! The deployment as its operator intends it: the place, the address and the command line of each machine.
+//! The deployment as its operator intends it: the place, the address and the command line of each
+//! machine.
 //!
 //! Not here: the state of the machines, and the way towards this intention ([`super::jobs`]).
 
@@ -52,7 +53,8 @@ impl Place {
 #[derive(Clone, Copy, Default)]
 pub(super) struct Slot {
     pub place: Place,
-    /// True if lists, the shared name and the balancer lead to it. A join waits until most of these machines vote.
+    /// True if lists, the shared name and the balancer lead to it. A join waits until most of these
+    /// machines vote.
     pub is_listed: bool,
     /// True if its node waits to be added.
     pub is_manual: bool,
@@ -73,7 +75,8 @@ pub(super) struct Site {
     pub is_wrong: bool,
     /// True once no machine had the old version. There is no way back then.
     pub is_upgraded: bool,
-    /// True once a machine has got the old version after that, or an old learner may have been left behind.
+    /// True once a machine has got the old version after that, or an old learner may have been left
+    /// behind.
     pub is_late: bool,
     pub fixed_id: Option<ClusterId>,
     slots: Vec<Slot>,
@@ -81,7 +84,8 @@ pub(super) struct Site {
     pub hosts: u64,
     balancing: Balancing,
     directory: Directory,
-    /// The state of each slot in the directory: its host, its name, and whether it is named and listed.
+    /// The state of each slot in the directory: its host, its name, and whether it is named and
+    /// listed.
     published: Vec<(u64, u64, bool, bool)>,
 }
 
@@ -111,7 +115,12 @@ impl Site {
             published: Vec::new(),
         };
         for machine in 1..=members {
-            site.install(machine, if machine <= voters { Place::Voter } else { Place::Learner }, 0, draws);
+            site.install(
+                machine,
+                if machine <= voters { Place::Voter } else { Place::Learner },
+                0,
+                draws,
+            );
         }
         if settings.join == Join::Balancer && draws.below(2) == 0 {
             site.directory.exclude(crate::outside(plan));
@@ -146,7 +155,11 @@ impl Site {
     }
 
     pub fn newest_version(&self) -> u32 {
-        if self.is_upgraded || self.slots.iter().any(|slot| slot.version == NEW) { NEW } else { OLD }
+        if self.is_upgraded || self.slots.iter().any(|slot| slot.version == NEW) {
+            NEW
+        } else {
+            OLD
+        }
     }
 
     /// Returns whether the operator would start the old version now.
@@ -163,7 +176,8 @@ impl Site {
     pub fn install(&mut self, machine: u64, place: Place, now_ns: u64, draws: &mut Stream) {
         self.hosts += 1;
         let (version, is_listed) = (self.newest_version(), place == Place::Voter);
-        *self.slot_mut(machine) = Slot { place, is_listed, version, name: self.hosts, ..Slot::default() };
+        *self.slot_mut(machine) =
+            Slot { place, is_listed, version, name: self.hosts, ..Slot::default() };
         self.put_at(machine, self.hosts, now_ns, draws);
     }
 
@@ -191,8 +205,11 @@ impl Site {
 
     /// Brings addresses, names and the balancer up to date.
     pub fn publish(&mut self, now_ns: u64) {
-        let present =
-            Vec::from_iter(self.slots.iter().map(|slot| (slot.host, slot.name, slot.named_ns <= now_ns, slot.is_listed)));
+        let present = Vec::from_iter(
+            self.slots
+                .iter()
+                .map(|slot| (slot.host, slot.name, slot.named_ns <= now_ns, slot.is_listed)),
+        );
         if present == self.published {
             return;
         }
@@ -200,22 +217,34 @@ impl Site {
             [ip(host), name(number)].iter().for_each(|address| self.directory.unbind(address));
         }
         let (mut all, mut shared) = (Vec::new(), Vec::new());
-        for (machine, &(host, number, is_named, is_listed)) in (1..).zip(&self.published).filter(|(_, slot)| slot.0 > 0) {
+        for (machine, &(host, number, is_named, is_listed)) in
+            (1..).zip(&self.published).filter(|(_, slot)| slot.0 > 0)
+        {
             self.directory.bind(&ip(host), NodeId(machine));
             self.directory.name(&name(number), Vec::from_iter(is_named.then(|| ip(host))));
             all.extend(is_named.then(|| ip(host)));
             shared.extend((is_named && is_listed).then(|| ip(host)));
         }
-        self.directory.name(ENTRANCE, if self.settings.join == Join::Balancer { vec![BALANCER.to_owned()] } else { all });
+        self.directory.name(
+            ENTRANCE,
+            if self.settings.join == Join::Balancer { vec![BALANCER.to_owned()] } else { all },
+        );
         self.directory.name(SHARED_NAME, shared.clone());
-        self.directory.balance(BALANCER, shared, if self.is_wrong { Balancing::PrefersLocal } else { self.balancing });
+        self.directory.balance(
+            BALANCER,
+            shared,
+            if self.is_wrong { Balancing::PrefersLocal } else { self.balancing },
+        );
     }
 
     /// The usual command line of a machine.
     fn launch(&self, machine: u64) -> Launch {
-        let (settings, slot, mut listed) = (&self.settings, self.slot(machine), self.with(|slot| slot.is_listed));
-        let (count, is_shared) = (listed.len(), matches!(settings.join, Join::Name | Join::Balancer));
-        let has_uneven_lists = self.is_wrong && matches!(settings.join, Join::List | Join::Names) && count >= 3;
+        let (settings, slot, mut listed) =
+            (&self.settings, self.slot(machine), self.with(|slot| slot.is_listed));
+        let (count, is_shared) =
+            (listed.len(), matches!(settings.join, Join::Name | Join::Balancer));
+        let has_uneven_lists =
+            self.is_wrong && matches!(settings.join, Join::List | Join::Names) && count >= 3;
         listed.retain(|other| !has_uneven_lists || !slot.is_listed || other.abs_diff(machine) <= 1);
         let mut join = match settings.join {
             Join::Name => vec![SHARED_NAME.to_owned()],
@@ -226,8 +255,12 @@ impl Site {
             join.reverse();
             join.extend(listed.iter().map(|other| ip(self.slot(*other).host)));
         }
-        let finds_itself = slot.is_listed && count > 1 && !self.is_wrong && !matches!(settings.join, Join::Seed | Join::Balancer);
-        let advertises = if settings.all_interfaces { !finds_itself } else { settings.join == Join::Names };
+        let finds_itself = slot.is_listed
+            && count > 1
+            && !self.is_wrong
+            && !matches!(settings.join, Join::Seed | Join::Balancer);
+        let advertises =
+            if settings.all_interfaces { !finds_itself } else { settings.join == Join::Names };
         let given = |span: Nanos| (span.0 > 0).then(|| Duration::from_nanos(span.0));
         Launch {
             name: format!("n{machine}"),
@@ -263,29 +296,51 @@ impl Operator {
             Kind::Stranger(cluster) => {
                 site.directory.name(STRANGERS_NAME, vec![ip_of(machine)]);
                 let at_new_address = self.machine(machine).folder.is_elsewhere;
-                let listen = if at_new_address { ip_of(machine).replace(":7000", ":7001") } else { ip_of(machine) };
+                let listen = if at_new_address {
+                    ip_of(machine).replace(":7000", ":7001")
+                } else {
+                    ip_of(machine)
+                };
                 let join = Vec::from_iter((!at_new_address).then(|| STRANGERS_NAME.to_owned()));
                 let (name, version) = ("stranger".to_owned(), launch.version);
-                Launch { name, listen, join, cluster, version, at_new_address, may_found: true, ..Launch::default() }
+                Launch {
+                    name,
+                    listen,
+                    join,
+                    cluster,
+                    version,
+                    at_new_address,
+                    may_found: true,
+                    ..Launch::default()
+                }
             }
             // Only copies that reach each other can notice it.
             Kind::SecondCopy => {
                 let join = site.wanted().into_iter().map(ip_of).collect();
-                Launch { join, advertise: Some(ip_of(machine)), expect_nodes: None, cluster: None, ..launch }
+                Launch {
+                    join,
+                    advertise: Some(ip_of(machine)),
+                    expect_nodes: None,
+                    cluster: None,
+                    ..launch
+                }
             }
             _ => {
                 // Nodes that give up so soon may never run at the same time.
                 launch.join_within.take_if(|_| !cx.is_in_safety_phase());
                 launch.may_found &= !(site.settings.found_once && self.cluster.is_some());
                 if site.settings.join == Join::Seed {
-                    launch.join = self.seed_for(cx, machine).map_or(launch.join, |seed| Vec::from_iter(seed.map(ip_of)));
+                    launch.join = self
+                        .seed_for(cx, machine)
+                        .map_or(launch.join, |seed| Vec::from_iter(seed.map(ip_of)));
                 }
                 launch
             }
         }
     }
 
-    /// The one machine that another one joins, or none for the first machine. `None` if only the full list is safe.
+    /// The one machine that another one joins, or none for the first machine. `None` if only the
+    /// full list is safe.
     #[expect(clippy::option_option, reason = "there are three cases")]
     fn seed_for(&self, cx: &Cx<'_>, machine: u64) -> Option<Option<u64>> {
         let is_first = self.site.slot(machine).host == 1 && self.generation == 0;
@@ -293,23 +348,32 @@ impl Operator {
             return Some((!is_first).then_some(1));
         }
         // A node without a list relies on a call from its former cluster.
-        let calm_ns = calm_despite(cx, &|what, _| matches!(what, What::WipeDisk(_) | What::Renew(_)));
+        let calm_ns =
+            calm_despite(cx, &|what, _| matches!(what, What::WipeDisk(_) | What::Renew(_)));
         let is_expected = cx.judge.operator.members().is_some_and(|members| {
-            members.voters().iter().any(|id| members.address(*id) == Some(&ip(1)) && !self.changes.is_leaving(*id))
+            members
+                .voters()
+                .iter()
+                .any(|id| members.address(*id) == Some(&ip(1)) && !self.changes.is_leaving(*id))
         });
-        let is_called = is_expected && cx.judge.roster.leader().is_some() && calm_ns > super::SECOND_NS;
+        let is_called =
+            is_expected && cx.judge.roster.leader().is_some() && calm_ns > super::SECOND_NS;
         if is_first && is_called && self.machine(machine).folder.kind == Kind::Empty {
             return Some(None);
         }
-        let is_seed = |other: &u64| *other != machine && self.machine(*other).folder.kind == Kind::Joined;
+        let is_seed =
+            |other: &u64| *other != machine && self.machine(*other).folder.kind == Kind::Joined;
         self.site.voters().into_iter().find(is_seed).map(Some)
     }
 
-    /// Gives a list to an empty node without one, because a fault may keep its former cluster from calling.
+    /// Gives a list to an empty node without one, because a fault may keep its former cluster from
+    /// calling.
     pub(super) fn guard_seed(&mut self, cx: &mut Cx<'_>) {
         for machine in self.site.wanted() {
             let state = self.machine(machine);
-            let awaits_call = self.cluster.is_some() && state.folder.kind == Kind::Empty && state.launch.join.is_empty();
+            let awaits_call = self.cluster.is_some()
+                && state.folder.kind == Kind::Empty
+                && state.launch.join.is_empty();
             if cx.excuses(Excuse::SeedWithoutList, awaits_call) {
                 self.restart(cx, machine);
             }

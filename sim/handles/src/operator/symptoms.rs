@@ -60,10 +60,12 @@ pub(super) struct Chart {
     pub has_snapshot_in_flight: bool,
     /// The time since which its status says that states differ.
     pub diverged_ns: Option<u64>,
-    /// The defect that its last command has left in the state. It is unknown while the state is that of a snapshot.
+    /// The defect that its last command has left in the state. It is unknown while the state is
+    /// that of a snapshot.
     pub flaw: Option<Defect>,
     pub knows_flaw: bool,
-    /// The times of the last snapshot that was dropped, and of the last one that was taken or restored.
+    /// The times of the last snapshot that was dropped, and of the last one that was taken or
+    /// restored.
     pub dropped_ns: Option<u64>,
     pub snapshot_ns: Option<u64>,
     /// The times of the last panic of `tend`, and of its next look without one.
@@ -80,7 +82,8 @@ pub(super) struct Chart {
     pub newer_ns: Option<u64>,
     /// The last entry that it has vouched for.
     pub promised: u64,
-    /// For each kind of problem: whether its cause was surely there or surely gone at the last look, and since when.
+    /// For each kind of problem: whether its cause was surely there or surely gone at the last
+    /// look, and since when.
     pub certain: [Option<(bool, u64)>; ProblemKind::ALL.len()],
 }
 
@@ -110,8 +113,10 @@ impl Health {
         match *report {
             Report::Is { .. } => *chart = Chart { booted_ns: ns, ..Chart::default() },
             Report::Symptom(Symptom::Problems(ref problems, is_busy)) => {
-                (chart.told_ns, chart.problems, chart.has_snapshot_in_flight) = (ns, problems.clone(), is_busy);
-                let has_diverged = problems.iter().any(|problem| problem.kind == ProblemKind::Diverged);
+                (chart.told_ns, chart.problems, chart.has_snapshot_in_flight) =
+                    (ns, problems.clone(), is_busy);
+                let has_diverged =
+                    problems.iter().any(|problem| problem.kind == ProblemKind::Diverged);
                 chart.diverged_ns = has_diverged.then(|| chart.diverged_ns.unwrap_or(ns));
             }
             Report::Symptom(Symptom::Panics(index)) => chart.panicked_at = Some(index),
@@ -124,7 +129,9 @@ impl Health {
             Report::Call(calls::Report::Tends { panics: true }) => {
                 (chart.tend_failed_ns, chart.tend_resumed_ns) = (Some(ns), None)
             }
-            Report::Call(calls::Report::Tends { .. }) => _ = chart.tend_resumed_ns.get_or_insert(ns),
+            Report::Call(calls::Report::Tends { .. }) => {
+                _ = chart.tend_resumed_ns.get_or_insert(ns)
+            }
             Report::Node(Observation::SnapshotDropped { .. }) => chart.dropped_ns = Some(ns),
             Report::Node(Observation::SnapshotTaken { .. }) => chart.snapshot_ns = Some(ns),
             Report::Node(Observation::Restored { .. }) => {
@@ -140,21 +147,30 @@ impl Health {
 }
 
 pub(super) fn defect_of(cx: &Cx<'_>, fault: u32) -> Option<Defect> {
-    if let What::Defect { kind, .. } = cx.plan.faults[fault as usize].what { Some(kind) } else { None }
+    if let What::Defect { kind, .. } = cx.plan.faults[fault as usize].what {
+        Some(kind)
+    } else {
+        None
+    }
 }
 
 impl HandleHooks {
     /// Gives the defect of a fault to these machines, and takes it from all others.
     pub(super) fn set_defect(&self, cx: &mut Cx<'_>, fault: u32, machines: &[u64]) {
         let service = &self.system.service;
-        let is_of_volume = |defect: &Defect| matches!(defect, Defect::FullVolume | Defect::RottenVolume);
-        let defect = defect_of(cx, fault).filter(|it| if is_of_volume(it) { service.has_files() } else { service.is_built_in() });
+        let is_of_volume =
+            |defect: &Defect| matches!(defect, Defect::FullVolume | Defect::RottenVolume);
+        let defect = defect_of(cx, fault).filter(|it| {
+            if is_of_volume(it) { service.has_files() } else { service.is_built_in() }
+        });
         if !machines.is_empty() {
             cx.tried(fault, defect.is_some());
         }
         let defects = &mut cx.judge.health.defects;
         defects.retain(|(of, _)| *of != fault);
-        defects.extend(machines.iter().filter_map(|machine| Some((fault, (NodeId(*machine), defect?)))));
+        defects.extend(
+            machines.iter().filter_map(|machine| Some((fault, (NodeId(*machine), defect?)))),
+        );
         self.directory.set_defects(defects.iter().map(|(_, defect)| *defect).collect());
         let mut draws = Entropy::new(cx.plan.seed ^ cx.now_ns()).stream(Owner::Operator, 2);
         for node in cx.node_ids().filter(|_| service.has_files()) {

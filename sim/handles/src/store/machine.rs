@@ -1,7 +1,8 @@
-//! The built-in state machine: a key-value store in two versions, which uses all that a [`Machine`] offers.
+//! The built-in state machine: a key-value store in two versions, which uses all that a [`Machine`]
+//! offers.
 //!
-//! Version 2 charges more for a `Put`, and adds `Refund`. Each answer names the last command of its state, so a stale one always
-//! shows.
+//! Version 2 charges more for a `Put`, and adds `Refund`. Each answer names the last command of its
+//! state, so a stale one always shows.
 
 use core::net::Ipv4Addr;
 use std::any::Any;
@@ -22,7 +23,8 @@ use crate::scenario::Defect;
 /// The time between two looks of `tend`.
 const TEND_NS: u64 = 200_000_000;
 
-/// The lengths of long texts: above a buffer of the decoder, above a part of a snapshot, and above the limit of a message.
+/// The lengths of long texts: above a buffer of the decoder, above a part of a snapshot, and above
+/// the limit of a message.
 const LONG_BYTES: [usize; 3] = [5 << 10, 70 << 10, 1_300 << 10];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -74,7 +76,9 @@ impl Odd {
             8..12 => Self::Wide(i128::MIN + i128::from(id)),
             12..16 => Self::Tagged(Tagged::At { address: Ipv4Addr::LOCALHOST }),
             // It is rare, because each encoding and decoding maps a stack.
-            16 if (id >> 8).is_multiple_of(8) => (0..260).fold(Self::Plain, |inner, _| Self::Deep(Box::new(inner))),
+            16 if (id >> 8).is_multiple_of(8) => {
+                (0..260).fold(Self::Plain, |inner, _| Self::Deep(Box::new(inner)))
+            }
             _ => Self::Plain,
         }
     }
@@ -110,7 +114,8 @@ impl Command {
     }
 }
 
-/// The index of the state's last command, a value, whether the command has changed it, and the command's odd value.
+/// The index of the state's last command, a value, whether the command has changed it, and the
+/// command's odd value.
 pub type Answer = (u64, Option<String>, bool, Odd);
 
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -130,8 +135,9 @@ impl State {
     /// Carries out a command with the effect that it has in a version.
     pub fn apply(&mut self, command: Command, index: u64, version: u32) -> Answer {
         (self.last, self.commands) = (index, self.commands + 1);
-        self.flaw =
-            command.flaw.map_or(Odd::Plain, |flaw| if flaw == Defect::Unreadable { Odd::Unreadable } else { Odd::Maybe(None) });
+        self.flaw = command.flaw.map_or(Odd::Plain, |flaw| {
+            if flaw == Defect::Unreadable { Odd::Unreadable } else { Odd::Maybe(None) }
+        });
         if command.odd != Odd::Plain {
             self.odd = command.odd.clone();
         }
@@ -165,7 +171,12 @@ impl State {
             Verb::Recite => Some(".".repeat(long_bytes(command.id))),
             _ => None,
         };
-        (self.last, value, false, if command.verb == Verb::Mumble { Odd::Unreadable } else { command.odd.clone() })
+        (
+            self.last,
+            value,
+            false,
+            if command.verb == Verb::Mumble { Odd::Unreadable } else { command.odd.clone() },
+        )
     }
 
     /// Half of all states have pieces. Some of those lose the bill, which a member must notice.
@@ -178,7 +189,11 @@ impl State {
             piece.values.insert(key.clone(), value.clone());
             piece
         };
-        let rest = Self { values: BTreeMap::new(), bill: if self.commands % 16 == 1 { 0 } else { self.bill }, ..self.clone() };
+        let rest = Self {
+            values: BTreeMap::new(),
+            bill: if self.commands % 16 == 1 { 0 } else { self.bill },
+            ..self.clone()
+        };
         self.values.iter().map(piece).chain([rest]).collect()
     }
 
@@ -228,7 +243,9 @@ impl<const VERSION: u32> Machine for Store<VERSION> {
 
     /// The leader ticks at each fourth number of commands, so an idle cluster comes to rest.
     async fn tend<E: Env>(raft: Raft<Self, E>) {
-        let env = (raft.env() as &dyn Any).downcast_ref::<Sim>().expect("only the simulator starts this machine");
+        let env = (raft.env() as &dyn Any)
+            .downcast_ref::<Sim>()
+            .expect("only the simulator starts this machine");
         loop {
             let look = raft.read_with(Consistency::Local, |store| store.0.commands % 4 == 1);
             let (is_due, panics) = (look.await.unwrap_or_default(), env.has(Defect::Tend));
@@ -249,7 +266,9 @@ pub struct Brief<'a>(pub &'a str);
 
 impl fmt::Display for Brief<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Some(head) = self.0.get(..24).filter(|_| self.0.len() > 48) else { return f.write_str(self.0) };
+        let Some(head) = self.0.get(..24).filter(|_| self.0.len() > 48) else {
+            return f.write_str(self.0);
+        };
         let mut fold = Fold::new();
         fold.bytes(self.0.as_bytes());
         write!(f, "{head}<{} bytes, {:x}>", self.0.len(), fold.value() >> 32)
@@ -258,7 +277,11 @@ impl fmt::Display for Brief<'_> {
 
 impl fmt::Display for Odd {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if *self == Self::Plain { Ok(()) } else { write!(f, " with {}", Brief(&format!("{self:?}"))) }
+        if *self == Self::Plain {
+            Ok(())
+        } else {
+            write!(f, " with {}", Brief(&format!("{self:?}")))
+        }
     }
 }
 
@@ -266,7 +289,10 @@ impl fmt::Display for Command {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:?}", self.verb)?;
         let words = [&self.key, self.old.as_deref().unwrap_or_default(), &self.new];
-        words.into_iter().filter(|word| !word.is_empty()).try_for_each(|word| write!(f, " {}", Brief(word)))?;
+        words
+            .into_iter()
+            .filter(|word| !word.is_empty())
+            .try_for_each(|word| write!(f, " {}", Brief(word)))?;
         write!(f, "{}{}", if self.version > 1 { " of version 2" } else { "" }, self.odd)
     }
 }
@@ -274,7 +300,11 @@ impl fmt::Display for Command {
 impl fmt::Display for State {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { last, commands, bill, odd, ballast, .. } = self;
-        write!(f, "{commands} commands up to entry {last}{odd}, bill {bill}, ballast {}", ballast.len())?;
+        write!(
+            f,
+            "{commands} commands up to entry {last}{odd}, bill {bill}, ballast {}",
+            ballast.len()
+        )?;
         self.values.iter().try_for_each(|(key, value)| write!(f, ", {key} = {}", Brief(value)))
     }
 }

@@ -1,4 +1,5 @@
-//! The service of the bundled scenarios. Its reference uses none of the handle's adapters, so it does not share their faults.
+//! The service of the bundled scenarios. Its reference uses none of the handle's adapters, so it
+//! does not share their faults.
 //!
 //! Read next: [`machine`].
 
@@ -23,8 +24,8 @@ use self::machine::{Answer, Brief, State, Store};
 pub use self::machine::{Command, Odd, Verb, long_bytes};
 use super::calls::Sampler;
 use super::host::Sim;
-use crate::operator::Symptom;
 use super::service::{Broken, Member, Reference, Script, Service, Start, Task, Work};
+use crate::operator::Symptom;
 use crate::plan;
 use crate::run::clients::kv;
 use crate::scenario::Defect;
@@ -101,8 +102,14 @@ pub fn in_backup(backup: &[u8], index: LogIndex) -> Option<State> {
     let mut records = Records::default();
     records.add(backup.strip_prefix(b"SQUALLBK")?);
     records.take_record().ok()?.filter(|name| name == NAME)?;
-    SnapshotHeader::decode(&records.take_record().ok()??).ok().filter(|header| header.last.index == index)?;
-    let mut restoring = Restoring::begin(AnyMachine::new(<New as Replicated>::Inner::default()), &Limits::default(), index);
+    SnapshotHeader::decode(&records.take_record().ok()??)
+        .ok()
+        .filter(|header| header.last.index == index)?;
+    let mut restoring = Restoring::begin(
+        AnyMachine::new(<New as Replicated>::Inner::default()),
+        &Limits::default(),
+        index,
+    );
     while let Some(part) = records.take_record().ok()? {
         restoring.take(&part).ok()?;
     }
@@ -137,7 +144,12 @@ impl Service for Stores {
 
     fn state_text(&self, machine: &AnyMachine) -> Option<String> {
         let old = || machine.downcast_ref().and_then(Old::state).map(|store| &store.0);
-        machine.downcast_ref().and_then(New::state).map(|store| &store.0).or_else(old).map(State::to_string)
+        machine
+            .downcast_ref()
+            .and_then(New::state)
+            .map(|store| &store.0)
+            .or_else(old)
+            .map(State::to_string)
     }
 
     fn reference(&self) -> Box<dyn Reference + '_> {
@@ -149,11 +161,20 @@ impl Service for Stores {
         for (Operation { client, input, outcome, invoked_at, returned_at, .. }, place) in history {
             let Some(input) = input_of(&input) else { continue };
             let outcome = match outcome {
-                Outcome::Ok(answer) => output_of(&input, &answer).map_or(Outcome::Unknown, Outcome::Ok),
+                Outcome::Ok(answer) => {
+                    output_of(&input, &answer).map_or(Outcome::Unknown, Outcome::Ok)
+                }
                 Outcome::Fail => Outcome::Fail,
                 Outcome::Unknown => Outcome::Unknown,
             };
-            operations.push(Operation { id: operations.len() as u64, client, input, outcome, invoked_at, returned_at });
+            operations.push(Operation {
+                id: operations.len() as u64,
+                client,
+                input,
+                outcome,
+                invoked_at,
+                returned_at,
+            });
             witness.push(place);
         }
         Some(jsonl::write(&KvModel, "kv", &History::new(operations).ok()?, &witness))
@@ -161,7 +182,8 @@ impl Service for Stores {
 }
 
 fn answer_text(answer: Option<Answer>) -> String {
-    let Some((last, value, has_changed, odd)) = answer.filter(|answer| answer.3 != Odd::Unreadable) else {
+    let Some((last, value, has_changed, odd)) = answer.filter(|answer| answer.3 != Odd::Unreadable)
+    else {
         return "no readable answer".to_owned();
     };
     let value = value.as_deref().unwrap_or(if has_changed { "changed" } else { "nothing" });
@@ -196,25 +218,42 @@ fn output_of(input: &Input, answer: &Bytes) -> Option<Output> {
 struct Seen(BTreeMap<u64, Option<Bytes>>);
 
 impl Script for Seen {
-    fn work(&mut self, turn: Turn<'_>, operation: &plan::Operation, version: u32) -> (Work, String) {
-        let (verb, key, old, new) = match kv::input(operation, self.0.get(&operation.key).and_then(Option::as_ref)) {
-            Input::Get { key } => (Verb::Get, key, None, Bytes::new()),
-            Input::Put { key, value } => (Verb::Put, key, None, value),
-            Input::Append { key, value } => (Verb::Append, key, None, value),
-            Input::Cas { key, expected, value } => (Verb::Cas, key, expected, value),
-            Input::Delete { key } => (Verb::Delete, key, None, Bytes::new()),
-        };
-        let id = (turn.client.id + 1) << 40 | (turn.number as u64) << 8 | Sampler::of(turn, operation).bits() & 255;
+    fn work(
+        &mut self,
+        turn: Turn<'_>,
+        operation: &plan::Operation,
+        version: u32,
+    ) -> (Work, String) {
+        let (verb, key, old, new) =
+            match kv::input(operation, self.0.get(&operation.key).and_then(Option::as_ref)) {
+                Input::Get { key } => (Verb::Get, key, None, Bytes::new()),
+                Input::Put { key, value } => (Verb::Put, key, None, value),
+                Input::Append { key, value } => (Verb::Append, key, None, value),
+                Input::Cas { key, expected, value } => (Verb::Cas, key, expected, value),
+                Input::Delete { key } => (Verb::Delete, key, None, Bytes::new()),
+            };
+        let id = (turn.client.id + 1) << 40
+            | (turn.number as u64) << 8
+            | Sampler::of(turn, operation).bits() & 255;
         let text = |bytes: Bytes| String::from_utf8_lossy(&bytes).into_owned();
-        // The other half comes from old programs, so that writes continue while a member does not tell its version.
+        // The other half comes from old programs, so that writes continue while a member does not
+        // tell its version.
         let version = if verb == Verb::Put && id.is_multiple_of(2) { version } else { 1 };
-        let command = Command { version, key: text(key), old: old.map(text), new: text(new), ..Command::new(id, verb) };
+        let command = Command {
+            version,
+            key: text(key),
+            old: old.map(text),
+            new: text(new),
+            ..Command::new(id, verb)
+        };
         let (text, bytes) = (command.to_string(), command.encode());
         (if verb == Verb::Get { Work::Query(bytes) } else { Work::Command(bytes) }, text)
     }
 
     fn heard(&mut self, key: u64, (command, _): (&Bytes, &str), (answer, _): (&Bytes, &str)) {
-        if let Some(seen) = input_of(command).and_then(|input| kv::seen(&input, &output_of(&input, answer)?)) {
+        if let Some(seen) =
+            input_of(command).and_then(|input| kv::seen(&input, &output_of(&input, answer)?))
+        {
             self.0.insert(key, seen);
         }
     }
@@ -223,13 +262,18 @@ impl Script for Seen {
 impl Reference for State {
     fn apply(&mut self, at: &Applying, command: &[u8]) -> Result<String, Broken> {
         let command = Command::decode(command).filter(|command| command.odd == Odd::of(command.id));
-        let command = command.ok_or_else(|| (Property::StateMachineSafety, "is not the value that was sent".to_owned()))?;
+        let command = command.ok_or_else(|| {
+            (Property::StateMachineSafety, "is not the value that was sent".to_owned())
+        })?;
         let version = command.version;
         Ok(answer_text(Some(self.apply(command, at.index.0, version))))
     }
 
     fn query(&mut self, query: &[u8]) -> String {
-        answer_text(Command::decode(query).map(|query| self.answer(&Command { odd: Odd::of(query.id), ..query })))
+        answer_text(
+            Command::decode(query)
+                .map(|query| self.answer(&Command { odd: Odd::of(query.id), ..query })),
+        )
     }
 
     fn state_text(&self) -> Option<String> {
@@ -237,6 +281,7 @@ impl Reference for State {
     }
 
     fn command_text(&self, command: &[u8]) -> String {
-        Command::decode(command).map_or_else(|| "an unreadable command".to_owned(), |command| command.to_string())
+        Command::decode(command)
+            .map_or_else(|| "an unreadable command".to_owned(), |command| command.to_string())
     }
 }

@@ -1,4 +1,5 @@
-//! A user's state machine on bare nodes. They serve older records, and the scenarios that handles cannot run ([`super::nodes`]).
+//! A user's state machine on bare nodes. They serve older records, and the scenarios that handles
+//! cannot run ([`super::nodes`]).
 
 use std::sync::{Arc, Mutex};
 
@@ -30,7 +31,11 @@ pub(super) struct Bare {
 
 impl Bare {
     pub fn new(trial: &Arc<Trial>) -> Self {
-        Self { trial: Arc::clone(trial), place: Place::Bare(Arc::default()), memory: Arc::default() }
+        Self {
+            trial: Arc::clone(trial),
+            place: Place::Bare(Arc::default()),
+            memory: Arc::default(),
+        }
     }
 }
 
@@ -44,7 +49,11 @@ impl Subject for Bare {
 
     fn machine(&self) -> Replica {
         let (code, volume) = (Arc::clone(self.trial.code()), Volume::new());
-        let inner = if code.has_files() { AnyMachine::new(Database::on(code, volume)) } else { code.replica(volume) };
+        let inner = if code.has_files() {
+            AnyMachine::new(Database::on(code, volume))
+        } else {
+            code.replica(volume)
+        };
         Replica { inner, trial: Arc::clone(&self.trial), place: self.place.clone(), refused_ppm: 0 }
     }
 
@@ -88,7 +97,8 @@ impl LogJudge<Spec> for Bare {
     fn judge(&self, log: &[Placed<'_, Spec>]) -> Result<(), Wrong> {
         let mut copy = Copy::new(&self.trial);
         for (at, Placed { index, is_read, operation }) in log.iter().enumerate() {
-            let (command, entry) = (&operation.input.0, (!is_read).then_some(place(LogIndex(*index))));
+            let (command, entry) =
+                (&operation.input.0, (!is_read).then_some(place(LogIndex(*index))));
             let confirm = |right| match &operation.outcome {
                 Outcome::Ok(answer) if *answer != right => Err((
                     Property::Linearizability,
@@ -96,10 +106,18 @@ impl LogJudge<Spec> for Bare {
                 )),
                 _ => Ok(()),
             };
-            copy.step(entry, &self.trial.encode(command, false).0).and_then(confirm).map_err(|(property, what)| {
-                let (client, place) = (operation.client, if *is_read { "after" } else { "at" });
-                (at, Violation::new(property, format!("`{command}` of client {client} {place} entry {index} {what}")))
-            })?;
+            copy.step(entry, &self.trial.encode(command, false).0).and_then(confirm).map_err(
+                |(property, what)| {
+                    let (client, place) = (operation.client, if *is_read { "after" } else { "at" });
+                    (
+                        at,
+                        Violation::new(
+                            property,
+                            format!("`{command}` of client {client} {place} entry {index} {what}"),
+                        ),
+                    )
+                },
+            )?;
         }
         Ok(())
     }
@@ -114,7 +132,9 @@ impl OwnWords for Words {
     }
 
     fn answer(&self, bytes: &Bytes) -> Option<String> {
-        (!bytes.is_empty()).then(|| self.0.decode(bytes.clone(), true)).filter(|text| text != NO_ANSWER)
+        (!bytes.is_empty())
+            .then(|| self.0.decode(bytes.clone(), true))
+            .filter(|text| text != NO_ANSWER)
     }
 
     fn state(&self, machine: &AnyMachine) -> Option<String> {

@@ -54,7 +54,9 @@ pub trait Drawn {
 impl<C: Serialize + DeserializeOwned> Drawn for Commands<C> {
     fn names(&self, draw: &mut Draw) -> Result<Vec<String>, String> {
         let variants = match draw::variants::<C>(draw) {
-            [] if self.given.is_empty() || self.given.values().any(Option::is_none) => draw::tags::<C>(draw),
+            [] if self.given.is_empty() || self.given.values().any(Option::is_none) => {
+                draw::tags::<C>(draw)
+            }
             variants => variants.iter().map(|name| (*name).to_owned()).collect(),
         };
         let mut names = variants.clone();
@@ -63,8 +65,12 @@ impl<C: Serialize + DeserializeOwned> Drawn for Commands<C> {
                 (None, Some(_)) => names.push(name.clone()),
                 (Some(at), None) => drop(names.remove(at)),
                 (None, None) => {
-                    let method = if self.values.left_out.contains(name) { "without" } else { "internal" };
-                    return Err(format!("found `{method}({name:?})`, expected one of {}", variants.join(", ")));
+                    let method =
+                        if self.values.left_out.contains(name) { "without" } else { "internal" };
+                    return Err(format!(
+                        "found `{method}({name:?})`, expected one of {}",
+                        variants.join(", ")
+                    ));
                 }
                 (Some(_), Some(_)) => {}
             }
@@ -74,7 +80,10 @@ impl<C: Serialize + DeserializeOwned> Drawn for Commands<C> {
 
     fn draw(&self, operation: &str, draw: &mut Draw) -> Result<Value, String> {
         let Some(Some(given)) = self.given.get(operation) else {
-            return draw.variant::<C>(Some(operation)).map(|command| Value::of(&command)).map_err(|why| why.to_string());
+            return draw
+                .variant::<C>(Some(operation))
+                .map(|command| Value::of(&command))
+                .map_err(|why| why.to_string());
         };
         let spread = std::mem::replace(&mut draw.spread, Spread::Small);
         let command = given(draw);

@@ -1,7 +1,7 @@
 //! A user's state machine with files of its own, on a [`Volume`].
 //!
-//! A clone of such a state machine is only another handle, but a copy of a node must be independent. So a copy opens the same files
-//! that the original has opened, and repeats its calls.
+//! A clone of such a state machine is only another handle, but a copy of a node must be
+//! independent. So a copy opens the same files that the original has opened, and repeats its calls.
 
 use std::cell::OnceCell;
 use std::sync::Arc;
@@ -19,7 +19,8 @@ pub(super) struct Database {
     /// The files before the start. Nobody writes them.
     image: Volume,
     calls: Vec<Call>,
-    /// The state machine and its files. Most copies are never used, so it is opened at the first use.
+    /// The state machine and its files. Most copies are never used, so it is opened at the first
+    /// use.
     opened: OnceCell<(AnyMachine, Volume)>,
 }
 
@@ -68,7 +69,8 @@ impl Database {
 
     /// Another state machine on the same files, which a call has made.
     fn beside(&self, call: Call, machine: AnyMachine) -> Self {
-        let (calls, opened) = ([&self.calls[..], &[call]].concat(), (machine, self.opened().1.clone()).into());
+        let (calls, opened) =
+            ([&self.calls[..], &[call]].concat(), (machine, self.opened().1.clone()).into());
         Self { calls, opened, ..Self::on(Arc::clone(&self.code), self.image.clone()) }
     }
 

@@ -1,7 +1,8 @@
 //! A user's state machine on the engine.
 //!
-//! Only `typed`, `actors`, `commands`, `draw` and `value` are compiled for the user's types. Everything else sees trait objects, so an
-//! edit of the state machine does not compile the simulator again.
+//! Only `typed`, `actors`, `commands`, `draw` and `value` are compiled for the user's types.
+//! Everything else sees trait objects, so an edit of the state machine does not compile the
+//! simulator again.
 
 mod bare;
 pub(super) mod commands;

@@ -1,7 +1,7 @@
 //! The user's operations: their weights in scenario files, and their commands in plans.
 //!
-//! A plan keeps each command as RON text in an [`Op::Put`]. So a record can be read and edited, and it replays the same commands
-//! after the user has changed how they are drawn.
+//! A plan keeps each command as RON text in an [`Op::Put`]. So a record can be read and edited, and
+//! it replays the same commands after the user has changed how they are drawn.
 
 use std::collections::BTreeMap;
 use std::io::{self, Write as _};
@@ -54,11 +54,17 @@ impl Operations {
             for _ in 0..SAMPLES {
                 let command = commands.draw(&name, draw).map_err(|why| {
                     format!(
-                        "the operation {name} cannot be drawn ({why}); one example is enough: add `.example(value)`, \
-                         or else `.operation({name:?}, |draw| ...)` or `.without({name:?})`"
+                        "the operation {name} cannot be drawn ({why}); one example is enough: add \
+                         `.example(value)`, or else `.operation({name:?}, |draw| ...)` or \
+                         `.without({name:?})`"
                     )
                 })?;
-                let unreadable = |why| format!("found the command `{command}`, expected one that its type reads back ({why})");
+                let unreadable = |why| {
+                    format!(
+                        "found the command `{command}`, expected one that its type reads back \
+                         ({why})"
+                    )
+                };
                 are_queries &= is_query(&command.to_string()).map_err(unreadable)?;
                 written.push(command);
             }
@@ -66,14 +72,22 @@ impl Operations {
         }
         for name in &commands.values().clients {
             if all.iter().any(|(known, _)| known == name) {
-                return Err(format!("found the client {name:?}, expected a name that no other operation has"));
+                return Err(format!(
+                    "found the client {name:?}, expected a name that no other operation has"
+                ));
             }
             all.push((name.clone(), false));
         }
         if all.iter().all(|(_, is_query)| *is_query) {
-            return Err("found no operation that changes the state, expected at least one".to_owned());
+            return Err(
+                "found no operation that changes the state, expected at least one".to_owned()
+            );
         }
-        Ok(Self { all, undrawn: draw.samples.missing(), samples: Arc::new(Samples::new(examples, &written)) })
+        Ok(Self {
+            all,
+            undrawn: draw.samples.missing(),
+            samples: Arc::new(Samples::new(examples, &written)),
+        })
     }
 
     pub fn names(&self) -> impl Iterator<Item = &str> {
@@ -86,32 +100,65 @@ impl Operations {
         draw
     }
 
-    /// The weight of each operation in one seed. A third of the seeds leave some out, because one often undoes another.
+    /// The weight of each operation in one seed. A third of the seeds leave some out, because one
+    /// often undoes another.
     fn weights(&self, given: &BTreeMap<String, u64>, draw: &mut Draw) -> Vec<u64> {
-        let all = Vec::from_iter(self.names().map(|name| given.get(name).copied().unwrap_or(given.is_empty().into())));
-        let writes = |weights: &Vec<u64>| weights.iter().zip(&self.all).any(|(weight, (_, is_query))| *weight > 0 && !is_query);
+        let all = Vec::from_iter(
+            self.names().map(|name| given.get(name).copied().unwrap_or(given.is_empty().into())),
+        );
+        let writes = |weights: &Vec<u64>| {
+            weights.iter().zip(&self.all).any(|(weight, (_, is_query))| *weight > 0 && !is_query)
+        };
         let tries = if draw.below(3) == 0 { 8 } else { 0 };
-        (0..tries).map(|_| all.iter().map(|weight| weight * draw.between(0, 1)).collect()).find(writes).unwrap_or(all)
+        (0..tries)
+            .map(|_| all.iter().map(|weight| weight * draw.between(0, 1)).collect())
+            .find(writes)
+            .unwrap_or(all)
     }
 
-    /// Replaces the operations of a plan. Without weights, a planned read becomes a query, and a planned write becomes a command.
-    pub fn fill(&self, plan: &mut Plan, given: &BTreeMap<String, u64>, commands: &dyn Drawn, links: &Links, guard: &Guard) {
+    /// Replaces the operations of a plan. Without weights, a planned read becomes a query, and a
+    /// planned write becomes a command.
+    pub fn fill(
+        &self,
+        plan: &mut Plan,
+        given: &BTreeMap<String, u64>,
+        commands: &dyn Drawn,
+        links: &Links,
+        guard: &Guard,
+    ) {
         static NOTE: Once = Once::new();
         if let Some(name) = self.undrawn {
             let remedy = "so some values are never drawn; add one by `.example(value)`";
-            NOTE.call_once(|| drop(writeln!(io::stderr(), "note: serde cannot describe all of `{name}`, {remedy}")));
+            NOTE.call_once(|| {
+                drop(writeln!(
+                    io::stderr(),
+                    "note: serde cannot describe all of `{name}`, {remedy}"
+                ))
+            });
         }
         let entropy = Entropy::new(plan.seed);
         let of_seed = &mut Draw::new(entropy.stream(Owner::Client, STREAMS - 1), 0);
-        let spreads = [Spread::Small, Spread::Small, Spread::Small, Spread::Wide, Spread::Extreme, Spread::Extreme];
-        let spread = if commands.values().are_small { Spread::Small } else { of_seed.pick(&spreads) };
-        let weighted = Vec::from_iter(self.all.iter().zip(self.weights(given, of_seed)).filter(|(_, weight)| *weight > 0));
-        // Answers may only repeat what commands have sent. If each command reused one, a field would keep its first value.
+        let spreads = [
+            Spread::Small,
+            Spread::Small,
+            Spread::Small,
+            Spread::Wide,
+            Spread::Extreme,
+            Spread::Extreme,
+        ];
+        let spread =
+            if commands.values().are_small { Spread::Small } else { of_seed.pick(&spreads) };
+        let weighted = Vec::from_iter(
+            self.all.iter().zip(self.weights(given, of_seed)).filter(|(_, weight)| *weight > 0),
+        );
+        // Answers may only repeat what commands have sent. If each command reused one, a field
+        // would keep its first value.
         let often_keeps_drawn_values = of_seed.below(4) == 0;
         let has_queries = weighted.iter().any(|((_, is_query), _)| *is_query);
         let pick = |is_read: bool, draw: &mut Draw| {
-            let mut fitting =
-                weighted.iter().filter(|((_, is_query), _)| !given.is_empty() || *is_query == (is_read && has_queries));
+            let mut fitting = weighted.iter().filter(|((_, is_query), _)| {
+                !given.is_empty() || *is_query == (is_read && has_queries)
+            });
             let mut left = draw.between(1, fitting.clone().map(|(_, weight)| weight).sum());
             let hit = fitting.find(|(_, weight)| {
                 left = left.saturating_sub(*weight);
@@ -120,7 +167,8 @@ impl Operations {
             hit.map(|((name, _), _)| name.as_str()).expect("the weights add up")
         };
         for client in &mut plan.clients {
-            let draw = &mut self.draw(Draw::new(entropy.stream(Owner::Client, STREAMS + client.id), client.id));
+            let draw = &mut self
+                .draw(Draw::new(entropy.stream(Owner::Client, STREAMS + client.id), client.id));
             draw.spread = spread;
             for operation in &mut client.operations {
                 let (mut name, mut text) = (pick(operation.op == Op::Get, draw), String::new());
@@ -132,14 +180,18 @@ impl Operations {
                     let drawn = || commands.draw(name, draw).unwrap_or_else(|why| panic!("{why}"));
                     let command = guard.call("while a command is drawn", drawn);
                     let reuses = choices < CHOICES_MAX && !commands.is_given(name);
-                    let (choice, producer) = reuses.then(|| links.choice(&command, draw)).flatten().unwrap_or_default();
-                    let keeps_drawn_values = producer.is_some() && often_keeps_drawn_values && draw.below(2) == 0;
-                    let (choice, producer) = if keeps_drawn_values { Default::default() } else { (choice, producer) };
+                    let (choice, producer) =
+                        reuses.then(|| links.choice(&command, draw)).flatten().unwrap_or_default();
+                    let keeps_drawn_values =
+                        producer.is_some() && often_keeps_drawn_values && draw.below(2) == 0;
+                    let (choice, producer) =
+                        if keeps_drawn_values { Default::default() } else { (choice, producer) };
                     text += &choice;
-                    // A command that needs an answer brings its producer back into a seed, but not into a scenario.
-                    let Some(producer) =
-                        producer.filter(|name| given.is_empty() || given.get(*name).is_some_and(|weight| *weight > 0))
-                    else {
+                    // A command that needs an answer brings its producer back into a seed, but not
+                    // into a scenario.
+                    let Some(producer) = producer.filter(|name| {
+                        given.is_empty() || given.get(*name).is_some_and(|weight| *weight > 0)
+                    }) else {
                         text += &command.to_string();
                         break;
                     };
@@ -151,7 +203,8 @@ impl Operations {
     }
 }
 
-/// Takes `operations` and the user's marks out of a scenario's text. A key-value protocol has no operations of its own.
+/// Takes `operations` and the user's marks out of a scenario's text. A key-value protocol has no
+/// operations of its own.
 pub(crate) fn split(
     source: &Source,
     is_bundled: bool,
@@ -161,18 +214,31 @@ pub(crate) fn split(
     let whole = without_bom(&source.text);
     let text = Text::new(whole);
     if is_bundled {
-        // Its marks are tuned to the key-value store, and its expectations to our engine. A lost quorum is the end of any system.
+        // Its marks are tuned to the key-value store, and its expectations to our engine. A lost
+        // quorum is the end of any system.
         let keeps_end = operations.is_some() || source.scenario()?.expect == Expect::Unavailable;
-        let tuned: &[&str] = if keeps_end { &["sometimes"] } else { &["sometimes", "never", "expect"] };
-        let fields = Vec::from_iter(tuned.iter().filter_map(|name| text.field(name)).map(|field| text.with_comma(field)));
+        let tuned: &[&str] =
+            if keeps_end { &["sometimes"] } else { &["sometimes", "never", "expect"] };
+        let fields = Vec::from_iter(
+            tuned.iter().filter_map(|name| text.field(name)).map(|field| text.with_comma(field)),
+        );
         // A protocol meets none of the damage that the atlas is about.
         let rest = blanked(whole, &fields);
-        return Ok((if keeps_end { rest } else { rest.replace("outside_atlas: true,", "") }, ScenarioExtras::default()));
+        return Ok((
+            if keeps_end { rest } else { rest.replace("outside_atlas: true,", "") },
+            ScenarioExtras::default(),
+        ));
     }
     let (tokens, mut extras, mut taken) = (text.tokens(), ScenarioExtras::default(), Vec::new());
     let refuse = |at: usize, expected: String| {
         let token = tokens.get(at).or(tokens.last()).copied().expect("the field was found");
-        ScenarioError::at(&source.file, &text, token.start, format!("`{}`", text.show(token)), expected)
+        ScenarioError::at(
+            &source.file,
+            &text,
+            token.start,
+            format!("`{}`", text.show(token)),
+            expected,
+        )
     };
     if let Some((field, operations)) = text.field("operations").zip(operations) {
         let (open, names) = (field.start + 2, || operations.names());
@@ -184,12 +250,19 @@ pub(crate) fn split(
             let name = text.says(tokens[item.start]).trim_matches('"');
             if !names().any(|known| known == name) {
                 let all = Vec::from_iter(names()).join(", ");
-                return Err(refuse(item.start, format!("one of the operations {all}{}", suggest(name, names()))));
+                return Err(refuse(
+                    item.start,
+                    format!("one of the operations {all}{}", suggest(name, names())),
+                ));
             }
             let is_pair = item.len() == 3 && text.punct(item.start + 1) == Some(':');
-            let weight = is_pair.then(|| ron::from_str(text.says(tokens[item.end - 1])).ok()).flatten();
+            let weight =
+                is_pair.then(|| ron::from_str(text.says(tokens[item.end - 1])).ok()).flatten();
             let weight = weight.filter(|weight| *weight <= WEIGHT_MAX).ok_or_else(|| {
-                refuse((item.start + 2).min(item.end - 1), format!("a weight from 0 to {WEIGHT_MAX}, as in `{name}: 3`"))
+                refuse(
+                    (item.start + 2).min(item.end - 1),
+                    format!("a weight from 0 to {WEIGHT_MAX}, as in `{name}: 3`"),
+                )
             })?;
             if extras.weights.insert(name.to_owned(), weight).is_some() {
                 return Err(refuse(item.start, "each operation once".to_owned()));
@@ -200,7 +273,9 @@ pub(crate) fn split(
         }
         taken.push(text.with_comma(field));
     }
-    if let Some(field) = text.field("sometimes").filter(|field| text.punct(field.start + 2) == Some('[')) {
+    if let Some(field) =
+        text.field("sometimes").filter(|field| text.punct(field.start + 2) == Some('['))
+    {
         for item in text.items(field.start + 2).into_iter().filter(|item| item.len() == 1) {
             let said = text.says(tokens[item.start]);
             let name = ron::from_str::<String>(said).unwrap_or_default();
@@ -208,8 +283,14 @@ pub(crate) fn split(
             if marks.contains(&&*name) {
                 extras.marks.push(name);
                 taken.push(text.with_comma(item));
-            } else if tokens[item.start].kind == Kind::Text && !marks.is_empty() && ron::from_str::<Mark>(said).is_err() {
-                return Err(refuse(item.start, format!("a mark of the engine, or one of {}{hint}", marks.join(", "))));
+            } else if tokens[item.start].kind == Kind::Text
+                && !marks.is_empty()
+                && ron::from_str::<Mark>(said).is_err()
+            {
+                return Err(refuse(
+                    item.start,
+                    format!("a mark of the engine, or one of {}{hint}", marks.join(", ")),
+                ));
             }
         }
     }
@@ -228,7 +309,12 @@ pub(super) fn client(planned: &str) -> Option<(&str, u64)> {
 }
 
 /// Checks that each operation of a record or a script is still a command of the state machine.
-pub(crate) fn admit(clients: &[Client], path: &Path, is_query: IsQuery<'_>, name: &str) -> Result<(), Invalid> {
+pub(crate) fn admit(
+    clients: &[Client],
+    path: &Path,
+    is_query: IsQuery<'_>,
+    name: &str,
+) -> Result<(), Invalid> {
     for (at, client) in clients.iter().enumerate() {
         for (n, operation) in client.operations.iter().enumerate() {
             reuse::check(command(operation), is_query).map_err(|why| Invalid {

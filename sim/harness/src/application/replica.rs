@@ -20,7 +20,8 @@ use crate::runner::panics;
 
 const MILLION: u64 = 1_000_000;
 
-/// The state machine of a node: the adapter that a handle uses in production, around the user's type.
+/// The state machine of a node: the adapter that a handle uses in production, around the user's
+/// type.
 pub(super) struct Replica {
     pub inner: AnyMachine,
     pub trial: Arc<Trial>,
@@ -38,21 +39,43 @@ pub(super) enum Place {
 
 impl Replica {
     pub fn beside(&self, inner: AnyMachine) -> Self {
-        Self { inner, trial: Arc::clone(&self.trial), place: self.place.clone(), refused_ppm: self.refused_ppm }
+        Self {
+            inner,
+            trial: Arc::clone(&self.trial),
+            place: self.place.clone(),
+            refused_ppm: self.refused_ppm,
+        }
     }
 
     /// Compares it with other replicas after a command. The trial keeps the words for a difference.
-    pub fn differs(&self, others: &mut Comparison, is_old: bool, at: &Applying, (command, answer): (&[u8], &Bytes)) -> bool {
+    pub fn differs(
+        &self,
+        others: &mut Comparison,
+        is_old: bool,
+        at: &Applying,
+        (command, answer): (&[u8], &Bytes),
+    ) -> bool {
         let (trial, node) = (&self.trial, Origin::present().unwrap_or_default().node);
         let code = &trial.app.version(is_old).code;
-        let sample = || Sample { node, is_old, answer: code.decode(answer.clone(), false), state: code.state(&self.inner) };
-        let difference = others.add(at, &|| trial.command_text(command), trial.guard.call("while its state is encoded", sample));
+        let sample = || Sample {
+            node,
+            is_old,
+            answer: code.decode(answer.clone(), false),
+            state: code.state(&self.inner),
+        };
+        let difference = others.add(
+            at,
+            &|| trial.command_text(command),
+            trial.guard.call("while its state is encoded", sample),
+        );
         difference.map(|words| trial.difference.get_or_init(|| words)).is_some()
     }
 
     /// Ends the run where a server would halt.
     fn checked<T>(&self, result: T) -> T {
-        self.inner.failure().map_or(result, |why| panics::raise(format!("{} halts its member: {why}", self.trial.guard.name)))
+        self.inner.failure().map_or(result, |why| {
+            panics::raise(format!("{} halts its member: {why}", self.trial.guard.name))
+        })
     }
 }
 
@@ -90,13 +113,19 @@ impl StateMachine for Replica {
     }
 
     fn save(&self, from: Option<&[u8]>) -> Option<Part> {
-        if self.refused_ppm == MILLION || from.is_some() && self.inner.digest() % MILLION < self.refused_ppm {
+        if self.refused_ppm == MILLION
+            || from.is_some() && self.inner.digest() % MILLION < self.refused_ppm
+        {
             return None;
         }
         let part = self.trial.guard.call("while a snapshot is saved", || self.inner.save(from));
-        let is_excused = || matches!(&self.place, Place::Handle(run, env) if run.spoilt_volume(env));
+        let is_excused =
+            || matches!(&self.place, Place::Handle(run, env) if run.spoilt_volume(env));
         // A server would drop the snapshot, and its log would grow for ever.
-        if let Some(why) = (part.is_none() && !is_excused()).then(|| self.trial.code().state_fault(&self.inner)).flatten() {
+        if let Some(why) = (part.is_none() && !is_excused())
+            .then(|| self.trial.code().state_fault(&self.inner))
+            .flatten()
+        {
             panics::raise(format!("{} takes no snapshot: {why}", self.trial.guard.name));
         }
         part
@@ -129,7 +158,9 @@ impl StateMachine for Replica {
     }
 
     fn view(&self) -> Self {
-        self.checked(self.beside(self.trial.guard.call("while its state is encoded", || self.inner.view())))
+        self.checked(
+            self.beside(self.trial.guard.call("while its state is encoded", || self.inner.view())),
+        )
     }
 
     fn wrapped(&self) -> Option<&AnyMachine> {

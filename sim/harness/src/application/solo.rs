@@ -32,22 +32,28 @@ impl<'a> Solo<'a> {
 
     /// Sends a command as a client would. Returns `None` if the text is no command.
     pub fn send(&mut self, command: &str, at: &Applying) -> Option<String> {
-        let (bytes, is_query) = self.guard.attempt("in `query`", || self.code.encode(command)).ok()?.ok()?;
+        let (bytes, is_query) =
+            self.guard.attempt("in `query`", || self.code.encode(command)).ok()?.ok()?;
         let answer = self.call(Some(at).filter(|_| !is_query), &bytes);
         Some(self.text(&answer))
     }
 
-    /// Encodes the state, and continues with the decoded one. A clone of a state machine with files would share them.
+    /// Encodes the state, and continues with the decoded one. A clone of a state machine with files
+    /// would share them.
     pub fn reload(&mut self) {
         if !self.code.has_files()
-            && let Ok(copy) = self.guard.attempt("while its state is encoded", || self.machine.clone())
+            && let Ok(copy) =
+                self.guard.attempt("while its state is encoded", || self.machine.clone())
         {
             self.machine = copy;
         }
     }
 
     pub fn text(&self, answer: &Answer) -> String {
-        answer.clone().map_or_else(|panic| format!("a panic ({panic})"), |bytes| self.code.decode(bytes, true))
+        answer.clone().map_or_else(
+            |panic| format!("a panic ({panic})"),
+            |bytes| self.code.decode(bytes, true),
+        )
     }
 
     /// The text of the state; empty if it has none.

@@ -1,6 +1,8 @@
-//! A user's application as a system under test. Each plan runs it on handles ([`super::deployed`]) or on bare nodes ([`super::bare`]).
+//! A user's application as a system under test. Each plan runs it on handles ([`super::deployed`])
+//! or on bare nodes ([`super::bare`]).
 //!
-//! Not here: the user's types ([`super::typed`]), and the choice of commands ([`super::operations`]).
+//! Not here: the user's types ([`super::typed`]), and the choice of commands
+//! ([`super::operations`]).
 
 use std::io::{self, Write as _};
 use std::sync::atomic::Ordering::Relaxed;
@@ -33,8 +35,8 @@ use crate::scenario::{Invalid, Path, ScenarioError, Source};
 use crate::system::{Cause, Symptom};
 use crate::systems::engine::words::OWN_WORDS;
 
-const USE_THE_ENV: &str =
-    "take time, tasks and randomness from `raft.env()`, use `select!` with `biased;`, and sort what a hash map gives";
+const USE_THE_ENV: &str = "take time, tasks and randomness from `raft.env()`, use `select!` with \
+                           `biased;`, and sort what a hash map gives";
 
 /// One version of an application.
 #[doc(hidden)]
@@ -64,13 +66,23 @@ impl App {
 }
 
 /// The user's code as a system. An error says what is wrong with its settings.
-pub fn system(name: &str, new: Version, old: Option<Version>, is_bare: bool) -> Result<Box<dyn AnySystem>, String> {
+pub fn system(
+    name: &str,
+    new: Version,
+    old: Option<Version>,
+    is_bare: bool,
+) -> Result<Box<dyn AnySystem>, String> {
     squall_raft::server::handle::sort_hashed();
-    let operations = Operations::of(new.code.commands(), &|command| Ok(new.code.encode(command)?.1))?;
+    let operations =
+        Operations::of(new.code.commands(), &|command| Ok(new.code.encode(command)?.1))?;
     OWN_WORDS.get_or_init(|| Box::new(Words(Arc::clone(&new.code))));
     let app = Arc::new(App { name: name.to_owned(), new, old, is_bare, operations });
     if is_bare && app.needs_handles() {
-        return Err("found `bare_nodes` with a task, a client, service code or an upgrade, expected only one of them".to_owned());
+        return Err(
+            "found `bare_nodes` with a task, a client, service code or an upgrade, expected only \
+             one of them"
+                .to_owned(),
+        );
     }
     Ok(Box::new(OwnSystem { app, links: OnceLock::new(), note: Once::new() }))
 }
@@ -102,7 +114,8 @@ impl OwnSystem {
     }
 
     fn note(&self, what: &str) {
-        self.note.call_once(|| drop(writeln!(io::stderr(), "note: `tend` of {} {what}", self.app.name)));
+        self.note
+            .call_once(|| drop(writeln!(io::stderr(), "note: `tend` of {} {what}", self.app.name)));
     }
 
     fn judge_once(&self, plan: &Arc<Plan>, how: How) -> Result<Accounted, SettingsError> {
@@ -114,22 +127,31 @@ impl OwnSystem {
         if let Some(outcome) = ran.judged.outcome.as_mut().filter(|_| !nodes::has_handles(plan)) {
             outcome.inexpressible.insert(HANDLES, 1);
         }
-        // Async code may be correct although it does not repeat. The failure that it has led to is real.
+        // Async code may be correct although it does not repeat. The failure that it has led to is
+        // real.
         if self.has_async_code(plan)
             && ran.cause.as_ref().is_some_and(|cause| cause.property == Property::Nondeterminism)
             && let Some(Some((mut failure, cause))) = trial.guard.first_failure.get().cloned()
         {
-            failure.message = format!("{}; a second run has differed, so for a replay {USE_THE_ENV}", failure.message);
+            failure.message = format!(
+                "{}; a second run has differed, so for a replay {USE_THE_ENV}",
+                failure.message
+            );
             (ran.judged.failure, ran.cause) = (Some(failure), Some(cause));
         }
         if ran.cause.as_ref().is_some_and(|cause| !cause.is_in_history()) {
             trial.keep_applied();
         }
-        if let Some(failure) = ran.judged.failure.as_ref().filter(|_| trial.is_beyond_model.load(Relaxed))
+        if let Some(failure) =
+            ran.judged.failure.as_ref().filter(|_| trial.is_beyond_model.load(Relaxed))
             && let Some(bare) = nodes::without_handles(plan, &self.app)
         {
-            let remedy = "name it by `internal` in the place of `without`, or else such runs continue without `tend`";
-            self.note(&format!("sends an operation that is left out, and then a run fails ({}); {remedy}", failure.message));
+            let remedy = "name it by `internal` in the place of `without`, or else such runs \
+                          continue without `tend`";
+            self.note(&format!(
+                "sends an operation that is left out, and then a run fails ({}); {remedy}",
+                failure.message
+            ));
             return self.judge_once(&Arc::new(bare), how);
         }
         trial.name(ran.judged.failure.as_mut(), ran.cause.as_mut());
@@ -149,10 +171,15 @@ fn handles(trial: &Arc<Trial>, plan: &Plan) -> Handles {
 }
 
 fn system_of(trial: &Arc<Trial>, plan: &Plan) -> Box<dyn AnySystem> {
-    if nodes::has_handles(plan) { Box::new(handles(trial, plan)) } else { Box::new(Bare::new(trial)) }
+    if nodes::has_handles(plan) {
+        Box::new(handles(trial, plan))
+    } else {
+        Box::new(Bare::new(trial))
+    }
 }
 
-/// Returns whether replicas that differ could explain a failure. They can explain any wrong answer, also one of service code.
+/// Returns whether replicas that differ could explain a failure. They can explain any wrong answer,
+/// also one of service code.
 const fn may_be_difference(cause: &Cause) -> bool {
     match cause.property {
         Property::StateMachineSafety => !matches!(cause.symptom, Symptom::Own(_)),
@@ -166,15 +193,25 @@ fn add_difference(failure: Option<&mut Failure>, trial: &Trial) {
     }
 }
 
-/// Returns whether code beside the state machine may have reached out of the simulation. Tokio's panic has nothing but its words.
+/// Returns whether code beside the state machine may have reached out of the simulation. Tokio's
+/// panic has nothing but its words.
 fn has_escaped(failure: &Failure) -> bool {
     failure.property == Property::Nondeterminism
         || failure.property == Property::Panic && failure.message.contains("Tokio 1.x runtime")
 }
 
 impl AnySystem for OwnSystem {
-    fn split(&self, source: &Source, is_bundled: bool) -> Result<(String, ScenarioExtras), ScenarioError> {
-        operations::split(source, is_bundled, Some(&self.app.operations), &self.app.new.code.marks())
+    fn split(
+        &self,
+        source: &Source,
+        is_bundled: bool,
+    ) -> Result<(String, ScenarioExtras), ScenarioError> {
+        operations::split(
+            source,
+            is_bundled,
+            Some(&self.app.operations),
+            &self.app.new.code.marks(),
+        )
     }
 
     fn plan(&self, named: &Named, extras: &ScenarioExtras, seed: u64) -> Plan {
@@ -182,7 +219,13 @@ impl AnySystem for OwnSystem {
         let mut plan = Plan::draw(&named.name, &named.scenario, seed);
         nodes::choose(&mut plan, &named.scenario, &self.app);
         if named.scenario.script().is_none() {
-            operations.fill(&mut plan, &extras.weights, code.commands(), self.links(), &Guard::new(name));
+            operations.fill(
+                &mut plan,
+                &extras.weights,
+                code.commands(),
+                self.links(),
+                &Guard::new(name),
+            );
         }
         plan
     }
@@ -190,7 +233,11 @@ impl AnySystem for OwnSystem {
     fn admit(&self, clients: &[Client], path: &Path) -> Result<(), Invalid> {
         let code = &self.app.new.code;
         let read = |planned: &str| match operations::client(planned) {
-            Some((name, _)) if code.commands().values().clients.iter().any(|known| known == name) => Ok(false),
+            Some((name, _))
+                if code.commands().values().clients.iter().any(|known| known == name) =>
+            {
+                Ok(false)
+            }
             Some((name, _)) => Err(format!("it has no client {name:?}")),
             None => {
                 if planned.contains('$') {
@@ -210,22 +257,33 @@ impl AnySystem for OwnSystem {
         true
     }
 
-    fn judge_with_account(&self, plan: Arc<Plan>, how: How, _: &dyn Fn(&Ran)) -> Result<Accounted, SettingsError> {
+    fn judge_with_account(
+        &self,
+        plan: Arc<Plan>,
+        how: How,
+        _: &dyn Fn(&Ran),
+    ) -> Result<Accounted, SettingsError> {
         let ((plan, how), app) = (self.in_arena(&plan, how), &self.app);
         let (mut ran, account) = self.judge_once(&plan, how)?;
         // The review has judged the state machine alone.
         let is_explained = ran.cause.as_ref().is_some_and(Review::has_found);
-        let Some(failure) =
-            ran.judged.failure.as_mut().filter(|it| self.has_async_code(&plan) && !is_explained && has_escaped(it))
+        let Some(failure) = ran
+            .judged
+            .failure
+            .as_mut()
+            .filter(|it| self.has_async_code(&plan) && !is_explained && has_escaped(it))
         else {
             return Ok((ran, account));
         };
         let Some(bare) = nodes::without_handles(&plan, app) else {
-            failure.message = format!("{}; `tend`, tasks and clients must {USE_THE_ENV}", failure.message);
+            failure.message =
+                format!("{}; `tend`, tasks and clients must {USE_THE_ENV}", failure.message);
             return Ok((ran, account));
         };
         // Such a `tend` is correct in production.
-        self.note(&format!("cannot be simulated or repeated, so some runs continue without it; {USE_THE_ENV}"));
+        self.note(&format!(
+            "cannot be simulated or repeated, so some runs continue without it; {USE_THE_ENV}"
+        ));
         self.judge_once(&Arc::new(bare), How { twice: true, ..how })
     }
 
@@ -247,7 +305,13 @@ impl AnySystem for OwnSystem {
         Ok(followed)
     }
 
-    fn walk(&self, plan: &Arc<Plan>, how: How, part: Part, told: &mut dyn FnMut(u64, &Walk)) -> Result<Walk, SettingsError> {
+    fn walk(
+        &self,
+        plan: &Arc<Plan>,
+        how: How,
+        part: Part,
+        told: &mut dyn FnMut(u64, &Walk),
+    ) -> Result<Walk, SettingsError> {
         // A walk copies bare nodes at each point, but must repeat the whole run of handles.
         let bare = nodes::without_handles(plan, &self.app).filter(|_| !self.app.new.code.tends());
         let (plan, how) = self.in_arena(&bare.map_or_else(|| Arc::clone(plan), Arc::new), how);

@@ -58,10 +58,16 @@ impl Trial {
         &self.app.new.code
     }
 
-    /// The bytes of a command, and whether it is a query. A command that the old version lacks has the bytes of the new one.
+    /// The bytes of a command, and whether it is a query. A command that the old version lacks has
+    /// the bytes of the new one.
     pub fn encode(&self, command: &str, is_old: bool) -> (Bytes, bool) {
         let encoded = self.guard.call("while a command is encoded and tried as a query", || {
-            let encoded = self.app.version(is_old).code.encode(command).or_else(|_| self.code().encode(command));
+            let encoded = self
+                .app
+                .version(is_old)
+                .code
+                .encode(command)
+                .or_else(|_| self.code().encode(command));
             encoded.unwrap_or_else(|why| panic!("{command} cannot be read back from RON: {why}"))
         });
         lock(&self.texts).insert(encoded.0.clone(), command.to_owned());
@@ -70,13 +76,17 @@ impl Trial {
 
     pub fn command_text(&self, command: &[u8]) -> String {
         let planned = lock(&self.texts).get(command).cloned();
-        planned.or_else(|| self.code().command(command)).unwrap_or_else(|| format!("a command of {} bytes", command.len()))
+        planned
+            .or_else(|| self.code().command(command))
+            .unwrap_or_else(|| format!("a command of {} bytes", command.len()))
     }
 
     fn is_left_out(&self, command: &[u8], text: &str) -> bool {
         let names = &self.code().commands().values().left_out;
         let is_unplanned = !names.is_empty() && !lock(&self.texts).contains_key(command);
-        is_unplanned && Value::parse(text).map_or(true, |command| names.iter().any(|name| name == command.operation()))
+        is_unplanned
+            && Value::parse(text)
+                .map_or(true, |command| names.iter().any(|name| name == command.operation()))
     }
 
     pub fn answer_text(&self, answer: Bytes, is_query: bool) -> String {
@@ -92,14 +102,19 @@ impl Trial {
 
     /// Gives those commands to the review, without their answers.
     pub fn keep_applied(&self) {
-        let step =
-            |(at, bytes): (_, Bytes)| Step { entry: Some(at), command: self.command_text(&bytes), bytes, answer: String::new() };
+        let step = |(at, bytes): (_, Bytes)| Step {
+            entry: Some(at),
+            command: self.command_text(&bytes),
+            bytes,
+            answer: String::new(),
+        };
         self.guard.keep_log(lock(&self.applied).drain(..).map(step).collect());
     }
 
     /// A violation of one of the user's rules during a run.
     pub fn broken_rule(&self, rule: &str, what: &str) -> Box<Caught> {
-        let (property, message) = (Property::StateMachineSafety, format!("check {rule:?}: in {}, {what}", self.app.name));
+        let (property, message) =
+            (Property::StateMachineSafety, format!("check {rule:?}: in {}, {what}", self.app.name));
         Box::new(Caught {
             violation: Violation::new(property, message),
             cause: Cause::new(property, Symptom::Own(rule.to_owned())),
@@ -112,16 +127,25 @@ impl Trial {
 
     /// Gives a failure of the history the name of the system, and that of its rule.
     pub fn name(&self, failure: Option<&mut Failure>, cause: Option<&mut Cause>) {
-        let Some((failure, cause)) = failure.zip(cause).filter(|(_, cause)| cause.is_in_history()) else { return };
-        let check = self.broken.get().map_or_else(|| HISTORY.to_owned(), |rule| format!("{rule:?}"));
-        failure.message = failure.message.replacen(&format!("{HISTORY}:"), &format!("{check}: in {},", self.app.name), 1);
+        let Some((failure, cause)) = failure.zip(cause).filter(|(_, cause)| cause.is_in_history())
+        else {
+            return;
+        };
+        let check =
+            self.broken.get().map_or_else(|| HISTORY.to_owned(), |rule| format!("{rule:?}"));
+        failure.message = failure.message.replacen(
+            &format!("{HISTORY}:"),
+            &format!("{check}: in {},", self.app.name),
+            1,
+        );
         if let Some(rule) = self.broken.get() {
             *cause = Cause::new(cause.property, Symptom::Own(rule.clone()));
         }
     }
 }
 
-/// A copy of the newest version that meets no faults. It leaves its log with the guard, for the review.
+/// A copy of the newest version that meets no faults. It leaves its log with the guard, for the
+/// review.
 pub(super) struct Copy<'a> {
     pub trial: &'a Trial,
     judge: Box<dyn Judge + 'a>,
@@ -132,7 +156,12 @@ pub(super) struct Copy<'a> {
 
 impl<'a> Copy<'a> {
     pub fn new(trial: &'a Trial) -> Self {
-        Self { trial, judge: trial.guard.call(IN_RULES, || trial.code().fresh()), log: Vec::new(), has_left_out: false }
+        Self {
+            trial,
+            judge: trial.guard.call(IN_RULES, || trial.code().fresh()),
+            log: Vec::new(),
+            has_left_out: false,
+        }
     }
 
     pub fn machine(&self) -> &AnyMachine {
@@ -145,9 +174,17 @@ impl<'a> Copy<'a> {
         self.has_left_out |= self.trial.is_left_out(bytes, &command);
         // It stays set if the call panics.
         self.trial.is_beyond_model.store(self.has_left_out, Relaxed);
-        let (answer, breach) = guard.call(IN_RULES, || self.judge.step(entry, bytes, &command, &mut guard.marks()));
-        self.trial.is_beyond_model.fetch_and(matches!(breach, Some((_, (Property::Linearizability, _)))), Relaxed);
-        self.log.push(Step { entry, bytes: Bytes::copy_from_slice(bytes), command, answer: answer.clone() });
+        let (answer, breach) =
+            guard.call(IN_RULES, || self.judge.step(entry, bytes, &command, &mut guard.marks()));
+        self.trial
+            .is_beyond_model
+            .fetch_and(matches!(breach, Some((_, (Property::Linearizability, _)))), Relaxed);
+        self.log.push(Step {
+            entry,
+            bytes: Bytes::copy_from_slice(bytes),
+            command,
+            answer: answer.clone(),
+        });
         let Some((rule, broken)) = breach else { return Ok(answer) };
         rule.into_iter().for_each(|rule| self.trial.note_broken(&rule));
         Err(broken)
@@ -166,11 +203,13 @@ impl Reference for Copy<'_> {
     }
 
     fn query(&mut self, query: &[u8]) -> String {
-        self.trial.answer_text(self.trial.guard.call("in `query`", || self.machine().query(query)), true)
+        self.trial
+            .answer_text(self.trial.guard.call("in `query`", || self.machine().query(query)), true)
     }
 
     fn is_too_new(&self, query: &[u8], answer: &str) -> bool {
-        answer == NO_ANSWER && self.trial.app.old.as_ref().is_some_and(|old| old.code.command(query).is_none())
+        answer == NO_ANSWER
+            && self.trial.app.old.as_ref().is_some_and(|old| old.code.command(query).is_none())
     }
 
     fn read(&mut self, query: &[u8]) -> Result<(), Broken> {

@@ -1,4 +1,5 @@
-//! The user's code behind a trait without type parameters. Commands and answers cross this border as RON texts or as bytes.
+//! The user's code behind a trait without type parameters. Commands and answers cross this border
+//! as RON texts or as bytes.
 
 use std::collections::BTreeSet;
 use std::sync::Mutex;
@@ -23,7 +24,8 @@ use crate::runner::panics;
 /// The text for a query that the state machine does not answer in the present state.
 pub(super) const NO_ANSWER: &str = "no answer";
 
-/// A state machine whose commands and answers can be written as text. Each [`Machine`](squall_raft::Machine) is one.
+/// A state machine whose commands and answers can be written as text. Each
+/// [`Machine`](squall_raft::Machine) is one.
 pub trait Testable: Replicated<Command: Serialize + DeserializeOwned, Answer: Serialize> {}
 
 impl<M: Replicated<Command: Serialize + DeserializeOwned, Answer: Serialize>> Testable for M {}
@@ -31,10 +33,12 @@ impl<M: Replicated<Command: Serialize + DeserializeOwned, Answer: Serialize>> Te
 type Open<M> = Box<dyn Fn(Volume) -> Result<<M as Replicated>::Inner, String> + Send + Sync>;
 type Wrap = Box<dyn FnOnce(AnyMachine) -> AnyMachine + Send>;
 type Make<T> = Box<dyn Fn() -> T + Send + Sync>;
-type Check<M> = Box<dyn FnMut(&<M as Replicated>::Command, &<M as Replicated>::Answer) -> Result<(), String>>;
+type Check<M> =
+    Box<dyn FnMut(&<M as Replicated>::Command, &<M as Replicated>::Answer) -> Result<(), String>>;
 type Step<M> = Box<dyn FnMut(<M as Replicated>::Command) -> <M as Replicated>::Answer>;
 type Invariant<M> = Box<dyn Fn(&<M as Replicated>::State) -> bool + Send + Sync>;
-type Mark<M> = Box<dyn Fn(&<M as Replicated>::Command, &<M as Replicated>::Answer) -> bool + Send + Sync>;
+type Mark<M> =
+    Box<dyn Fn(&<M as Replicated>::Command, &<M as Replicated>::Answer) -> bool + Send + Sync>;
 
 /// All that the user has said about a state machine.
 #[doc(hidden)]
@@ -45,7 +49,8 @@ pub struct Rules<M: Testable> {
     /// The name that folders and clusters keep.
     pub name: String,
     open: Open<M>,
-    /// Empty state machines, on which commands are tried as queries. Dropping one costs system calls.
+    /// Empty state machines, on which commands are tried as queries. Dropping one costs system
+    /// calls.
     empty: Mutex<Vec<AnyMachine>>,
     has_files: bool,
     pub model: Option<Make<Step<M>>>,
@@ -72,7 +77,9 @@ impl<M: Testable> Rules<M> {
     }
 
     fn opened(&self, volume: Volume) -> M::Inner {
-        (self.open)(volume).unwrap_or_else(|why| panics::raise(format!("the state machine cannot open its files: {why}")))
+        (self.open)(volume).unwrap_or_else(|why| {
+            panics::raise(format!("the state machine cannot open its files: {why}"))
+        })
     }
 }
 
@@ -96,12 +103,18 @@ pub trait Code: Send + Sync {
     fn replica(&self, volume: Volume) -> AnyMachine;
 
     /// Starts a member whose state machine has a wrapper.
-    fn start<'a>(&self, start: Start<'a>, volume: Volume, wrap: Wrap) -> Task<'a, Result<Member, BuildError>>;
+    fn start<'a>(
+        &self,
+        start: Start<'a>,
+        volume: Volume,
+        wrap: Wrap,
+    ) -> Task<'a, Result<Member, BuildError>>;
 
     /// Returns whether the state machine has a `tend` of its own.
     fn tends(&self) -> bool;
 
-    /// The reason why a [replica](Self::replica) could not save its state. `None` if it only waits for older members.
+    /// The reason why a [replica](Self::replica) could not save its state. `None` if it only waits
+    /// for older members.
     fn state_fault(&self, machine: &AnyMachine) -> Option<String>;
 
     /// The text of a command, if its bytes tell it.
@@ -121,7 +134,8 @@ type Breach = (Option<String>, Broken);
 pub trait Judge {
     fn machine(&self) -> &AnyMachine;
 
-    /// Carries out a command at its entry, or else a query, and adds the marks that it reaches. Returns the answer.
+    /// Carries out a command at its entry, or else a query, and adds the marks that it reaches.
+    /// Returns the answer.
     fn step(
         &mut self,
         entry: Option<Applying>,
@@ -131,7 +145,8 @@ pub trait Judge {
     ) -> (String, Option<Breach>);
 }
 
-/// The place that a state machine is told on bare nodes. Their judge does not know the terms of entries, so all have the first one.
+/// The place that a state machine is told on bare nodes. Their judge does not know the terms of
+/// entries, so all have the first one.
 pub(super) const fn place(index: LogIndex) -> Applying {
     Applying::new(index, Term(1))
 }
@@ -163,15 +178,24 @@ impl<M: Testable> Code for Rules<M> {
     }
 
     fn decode(&self, answer: Bytes, is_query: bool) -> String {
-        M::decode(answer).map_or_else(|why| if is_query { NO_ANSWER.to_owned() } else { why }, |answer| value::text(&answer))
+        M::decode(answer).map_or_else(
+            |why| if is_query { NO_ANSWER.to_owned() } else { why },
+            |answer| value::text(&answer),
+        )
     }
 
     fn replica(&self, volume: Volume) -> AnyMachine {
         AnyMachine::new(self.opened(volume))
     }
 
-    fn start<'a>(&self, start: Start<'a>, volume: Volume, wrap: Wrap) -> Task<'a, Result<Member, BuildError>> {
-        let builder = Raft::<M>::builder_with("", &self.name, self.opened(volume)).at_new_address(bootstraps_at_once(&start));
+    fn start<'a>(
+        &self,
+        start: Start<'a>,
+        volume: Volume,
+        wrap: Wrap,
+    ) -> Task<'a, Result<Member, BuildError>> {
+        let builder = Raft::<M>::builder_with("", &self.name, self.opened(volume))
+            .at_new_address(bootstraps_at_once(&start));
         Box::pin(start.of(builder.wrap(wrap)))
     }
 
@@ -234,9 +258,14 @@ impl<M: Testable> Judge for Checked<'_, M> {
         });
         let written = answer.as_ref().map_or_else(|_| NO_ANSWER.to_owned(), value::text);
         let mut breach = entry.and_then(|_| self.broken_invariant());
-        if breach.is_none() && (self.model.is_some() || !self.checks.is_empty() || !self.rules.marks.is_empty()) {
+        if breach.is_none()
+            && (self.model.is_some() || !self.checks.is_empty() || !self.rules.marks.is_empty())
+        {
             let command = M::command(bytes).or_else(|| parse::<M>(text).ok());
-            let command = command.expect("found a command that no client has planned, expected `Replicated::command` to read it");
+            let command = command.expect(
+                "found a command that no client has planned, expected `Replicated::command` to \
+                 read it",
+            );
             breach = answer.ok().and_then(|answer| self.failed_check(&command, &answer, marks));
             breach = breach.or_else(|| self.other_answer(command, &written));
         }
@@ -248,18 +277,43 @@ impl<M: Testable> Checked<'_, M> {
     fn broken_invariant(&self) -> Option<Breach> {
         let state = M::state(self.machine.downcast_ref()?)?;
         let (name, _) = self.rules.invariants.iter().find(|(_, holds)| !holds(state))?;
-        Some((Some(name.clone()), (Property::StateMachineSafety, format!("breaks the invariant {name:?}"))))
+        Some((
+            Some(name.clone()),
+            (Property::StateMachineSafety, format!("breaks the invariant {name:?}")),
+        ))
     }
 
-    fn failed_check(&mut self, command: &M::Command, answer: &M::Answer, marks: &mut BTreeSet<String>) -> Option<Breach> {
-        marks.extend(self.rules.marks.iter().filter(|(_, is_reached)| is_reached(command, answer)).map(|(name, _)| name.clone()));
+    fn failed_check(
+        &mut self,
+        command: &M::Command,
+        answer: &M::Answer,
+        marks: &mut BTreeSet<String>,
+    ) -> Option<Breach> {
+        marks.extend(
+            self.rules
+                .marks
+                .iter()
+                .filter(|(_, is_reached)| is_reached(command, answer))
+                .map(|(name, _)| name.clone()),
+        );
         let mut checks = self.rules.checks.iter().zip(&mut self.checks);
-        let (name, why) = checks.find_map(|((name, _), check)| Some((name, check(command, answer).err()?)))?;
-        Some((Some(name.clone()), (Property::Linearizability, format!("fails the check {name:?}: {why}"))))
+        let (name, why) =
+            checks.find_map(|((name, _), check)| Some((name, check(command, answer).err()?)))?;
+        Some((
+            Some(name.clone()),
+            (Property::Linearizability, format!("fails the check {name:?}: {why}")),
+        ))
     }
 
     fn other_answer(&mut self, command: M::Command, answer: &str) -> Option<Breach> {
-        let right = Some(value::text(&self.model.as_mut()?(command))).filter(|right| right != answer)?;
-        Some((None, (Property::Linearizability, format!("got the answer {answer}, but the model answers {right}"))))
+        let right =
+            Some(value::text(&self.model.as_mut()?(command))).filter(|right| right != answer)?;
+        Some((
+            None,
+            (
+                Property::Linearizability,
+                format!("got the answer {answer}, but the model answers {right}"),
+            ),
+        ))
     }
 }

@@ -1,6 +1,8 @@
-//! A user's protocol behind trait objects, so that an edit of it does not compile the simulator again.
+//! A user's protocol behind trait objects, so that an edit of it does not compile the simulator
+//! again.
 //!
-//! Records cross this border as CBOR, and messages as values of any type. Not here: the process around them (`node`).
+//! Records cross this border as CBOR, and messages as values of any type. Not here: the process
+//! around them (`node`).
 
 use std::any::Any;
 use std::cmp::Ordering;
@@ -43,7 +45,18 @@ pub(crate) struct Context {
 
 impl Context {
     pub fn new(me: u64, ids: Arc<[u64]>, plan: Arc<Plan>, Boot { now, entropy, .. }: Boot) -> Self {
-        Self { me, nodes: plan.nodes, ids, plan, now, entropy, draws: 0, wake_at: None, wishes: Vec::new(), reported: [None; 4] }
+        Self {
+            me,
+            nodes: plan.nodes,
+            ids,
+            plan,
+            now,
+            entropy,
+            draws: 0,
+            wake_at: None,
+            wishes: Vec::new(),
+            reported: [None; 4],
+        }
     }
 
     pub fn random(&mut self) -> u64 {
@@ -135,7 +148,11 @@ impl Letter {
         let (kind, size, value) = (P::kind(&message), P::size(&message), Value::of(message));
         let kind = kind.unwrap_or_else(|| kind_of(&value.text));
         let is_known = P::KINDS.is_empty() || P::KINDS.contains(&kind);
-        assert!(is_known, "found a message of the kind {kind:?}, expected one of `KINDS`, which are {:?}", P::KINDS);
+        assert!(
+            is_known,
+            "found a message of the kind {kind:?}, expected one of `KINDS`, which are {:?}",
+            P::KINDS
+        );
         Self { kind, size: size.unwrap_or(value.text.len() as u64), value }
     }
 }
@@ -143,8 +160,12 @@ impl Letter {
 /// Traces need a kind that lives for ever, so each different one is leaked once.
 fn kind_of(text: &str) -> &'static str {
     static KINDS: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
-    let word = text.split(|c: char| !c.is_alphanumeric()).next().filter(|word| word.starts_with(char::is_alphabetic));
-    let (word, mut kinds) = (word.unwrap_or("message"), KINDS.lock().unwrap_or_else(PoisonError::into_inner));
+    let word = text
+        .split(|c: char| !c.is_alphanumeric())
+        .next()
+        .filter(|word| word.starts_with(char::is_alphabetic));
+    let (word, mut kinds) =
+        (word.unwrap_or("message"), KINDS.lock().unwrap_or_else(PoisonError::into_inner));
     if !kinds.contains(word) {
         kinds.insert(word.to_owned().leak());
     }
@@ -255,7 +276,10 @@ impl<P: Protocol> Code for Typed<P> {
     }
 
     fn start(&self, records: &[Bytes], context: &mut Context) -> Box<dyn Running> {
-        Box::new(P::start(records.iter().map(|bytes| record::<P>(bytes)).collect(), &mut Io::new(context)))
+        Box::new(P::start(
+            records.iter().map(|bytes| record::<P>(bytes)).collect(),
+            &mut Io::new(context),
+        ))
     }
 
     fn invariant(&self, nodes: &[(u64, &dyn Running)]) -> Result<(), String> {
@@ -274,7 +298,9 @@ impl<P: Protocol> Running for P {
         match call {
             Call::Request(request) => self.request(request, io),
             Call::Serve(request) => (request.serve)(self, &request, context),
-            Call::Message(from, letter) => self.message(from, letter.value.get::<P::Message>().clone(), io),
+            Call::Message(from, letter) => {
+                self.message(from, letter.value.get::<P::Message>().clone(), io)
+            }
             Call::Timer => self.timer(io),
             Call::Written(bytes) => self.written(record::<P>(&bytes), io),
             Call::Order(ticket, fault, order) => {

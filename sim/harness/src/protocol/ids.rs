@@ -1,4 +1,5 @@
-//! The ids by which the nodes of a protocol know each other. Scenarios and traces know them by their numbers, from 1.
+//! The ids by which the nodes of a protocol know each other. Scenarios and traces know them by
+//! their numbers, from 1.
 
 use crate::entropy::v1::mix;
 
@@ -8,7 +9,8 @@ use crate::entropy::v1::mix;
 pub enum Ids {
     /// The id of a node is its number.
     Numbers,
-    /// Each seed draws ids above 0, in any order and with gaps. The last digit of an id is the node's number.
+    /// Each seed draws ids above 0, in any order and with gaps. The last digit of an id is the
+    /// node's number.
     Positive,
     /// The same, but one node may have the id 0.
     Any,
@@ -25,7 +27,9 @@ impl Ids {
             _ => 100,
         };
         let is_zero = |node| self == Self::Any && node == below(u64::MAX, 4 * nodes);
-        (1..=nodes).map(|node| if is_zero(node) { 0 } else { below(node, tens) * 10 + node }).collect()
+        (1..=nodes)
+            .map(|node| if is_zero(node) { 0 } else { below(node, tens) * 10 + node })
+            .collect()
     }
 }
 
@@ -39,6 +43,9 @@ mod tests {
         assert!(all(Ids::Numbers).all(|ids| ids == [1, 2, 3]));
         assert!(all(Ids::Positive).all(|ids| ids.iter().map(|id| id % 10).eq(1..=3)));
         assert!(all(Ids::Positive).any(|ids| !ids.is_sorted() && ids[0] > u64::MAX / 2));
-        assert_eq!(all(Ids::Any).map(|ids| ids.iter().filter(|id| **id == 0).count()).max(), Some(1));
+        assert_eq!(
+            all(Ids::Any).map(|ids| ids.iter().filter(|id| **id == 0).count()).max(),
+            Some(1)
+        );
     }
 }

@@ -1,8 +1,10 @@
-//! The journal of a node of a user's protocol: one file on the simulated disk, with a frame for each record.
+//! The journal of a node of a user's protocol: one file on the simulated disk, with a frame for
+//! each record.
 //!
-//! A frame begins with a checksum, which also covers all frames before it, and a length. A start keeps the frames up to the first
-//! wrong one, and writes them to a new file. So it relies on nothing that an earlier process has failed to sync. One operation is in
-//! flight at a time. Not here: the meaning of the records.
+//! A frame begins with a checksum, which also covers all frames before it, and a length. A start
+//! keeps the frames up to the first wrong one, and writes them to a new file. So it relies on
+//! nothing that an earlier process has failed to sync. One operation is in flight at a time. Not
+//! here: the meaning of the records.
 
 use std::collections::VecDeque;
 
@@ -36,8 +38,17 @@ pub(super) struct Journal {
 
 impl Journal {
     pub fn new() -> Self {
-        let starting = [DiskOp::Remove { file: NEW_FILE.into() }, DiskOp::Read { file: FILE.into(), offset: 0, len: u64::MAX }];
-        Self { starting: starting.into(), is_busy: false, in_flight: Vec::new(), waiting: Vec::new(), end: (0, 0) }
+        let starting = [
+            DiskOp::Remove { file: NEW_FILE.into() },
+            DiskOp::Read { file: FILE.into(), offset: 0, len: u64::MAX },
+        ];
+        Self {
+            starting: starting.into(),
+            is_busy: false,
+            in_flight: Vec::new(),
+            waiting: Vec::new(),
+            end: (0, 0),
+        }
     }
 
     pub fn append(&mut self, record: Bytes) {
@@ -64,7 +75,9 @@ impl Journal {
             (Some(DiskOp::Read { .. }), Err(DiskError::NotFound)) => self.rewrite(Bytes::new()),
             (Some(DiskOp::Read { .. }), Ok(DiskReply::Bytes(bytes))) => self.rewrite(bytes),
             (_, Err(error)) => return Err(error),
-            (Some(DiskOp::SyncDir), Ok(_)) => return Ok(Progress::Recovered(std::mem::take(&mut self.in_flight))),
+            (Some(DiskOp::SyncDir), Ok(_)) => {
+                return Ok(Progress::Recovered(std::mem::take(&mut self.in_flight)));
+            }
             (Some(_), Ok(_)) => {}
             (None, Ok(_)) => return Ok(Progress::Written(std::mem::take(&mut self.in_flight))),
         }
@@ -75,14 +88,17 @@ impl Journal {
     fn rewrite(&mut self, mut bytes: Bytes) {
         let mut sum = 0;
         let intact = || {
-            let (written, length) = (bytes.try_get_u64().ok()?, usize::try_from(bytes.try_get_u64().ok()?).ok()?);
+            let (written, length) =
+                (bytes.try_get_u64().ok()?, usize::try_from(bytes.try_get_u64().ok()?).ok()?);
             let record = (1..=bytes.len()).contains(&length).then(|| bytes.split_to(length))?;
             sum = Digest::of(sum, &record);
             (written == sum).then_some(record)
         };
         self.in_flight = std::iter::from_fn(intact).collect();
-        let (write, rename) = (self.write(NEW_FILE), DiskOp::Rename { from: NEW_FILE.into(), to: FILE.into() });
-        self.starting = [DiskOp::Create { file: NEW_FILE.into() }, write, rename, DiskOp::SyncDir].into();
+        let (write, rename) =
+            (self.write(NEW_FILE), DiskOp::Rename { from: NEW_FILE.into(), to: FILE.into() });
+        self.starting =
+            [DiskOp::Create { file: NEW_FILE.into() }, write, rename, DiskOp::SyncDir].into();
     }
 
     /// The operation that appends the records in flight to a file.

@@ -1,6 +1,7 @@
 //! A user's sequential model, as the search for a linearization needs it.
 //!
-//! Only the adapter is compiled for the user's types. Not here: the search ([`squall_checkers::linearizability`]).
+//! Only the adapter is compiled for the user's types. Not here: the search
+//! ([`squall_checkers::linearizability`]).
 
 use std::any::Any;
 use std::borrow::Cow;
@@ -33,7 +34,9 @@ struct Typed<K, T, Q, A> {
     step: fn(&mut T, Q) -> A,
 }
 
-impl<K: Debug, T: Any + Clone + Debug + Send + Sync, Q: Any + Clone, A: Any + PartialEq> AnyModel for Typed<K, T, Q, A> {
+impl<K: Debug, T: Any + Clone + Debug + Send + Sync, Q: Any + Clone, A: Any + PartialEq> AnyModel
+    for Typed<K, T, Q, A>
+{
     fn initial(&self) -> Value {
         Value::of(self.initial.clone())
     }
@@ -51,7 +54,12 @@ impl<K: Debug, T: Any + Clone + Debug + Send + Sync, Q: Any + Clone, A: Any + Pa
 
 impl Rules {
     /// Demands that the answers for each key are those of one copy of `initial`, in some order.
-    pub fn model<K: Any + Debug, T: Any + Clone + Debug + Send + Sync, Q: Any + Clone, A: Any + PartialEq>(
+    pub fn model<
+        K: Any + Debug,
+        T: Any + Clone + Debug + Send + Sync,
+        Q: Any + Clone,
+        A: Any + PartialEq,
+    >(
         &mut self,
         key: fn(&Q) -> K,
         initial: T,
@@ -61,11 +69,21 @@ impl Rules {
     }
 }
 
-/// Searches the calls of a run for an order that the model allows. `reads` says for each one whether it changes nothing.
-pub(super) fn judge(model: &dyn AnyModel, guard: &Guard, calls: Vec<AnyCall>, reads: &[bool]) -> Option<WrongAnswer> {
+/// Searches the calls of a run for an order that the model allows. `reads` says for each one
+/// whether it changes nothing.
+pub(super) fn judge(
+    model: &dyn AnyModel,
+    guard: &Guard,
+    calls: Vec<AnyCall>,
+    reads: &[bool],
+) -> Option<WrongAnswer> {
     let ns = |time: std::time::Duration| u64::try_from(time.as_nanos()).unwrap_or(u64::MAX);
     let operation = |((call, is_read), id): ((AnyCall, &bool), u64)| {
-        let input = Input { key: guard.call(PLACE, || model.key(&call.request)), request: call.request, is_read: *is_read };
+        let input = Input {
+            key: guard.call(PLACE, || model.key(&call.request)),
+            request: call.request,
+            is_read: *is_read,
+        };
         Operation {
             id,
             client: call.id.client,
@@ -111,7 +129,12 @@ impl Model for Searched<'_> {
         self.guard.call(PLACE, || self.model.initial())
     }
 
-    fn step(&self, state: &Value, Input { request, is_read, .. }: &Input, answer: Option<&Value>) -> Option<Value> {
+    fn step(
+        &self,
+        state: &Value,
+        Input { request, is_read, .. }: &Input,
+        answer: Option<&Value>,
+    ) -> Option<Value> {
         self.guard.call(PLACE, || {
             let next = self.model.step(state, request, answer)?;
             assert!(

@@ -1,7 +1,9 @@
-//! The process that runs one node of a user's protocol, with its journal and the requests that wait at it.
+//! The process that runs one node of a user's protocol, with its journal and the requests that wait
+//! at it.
 //!
-//! A process can be cloned although the user's node cannot. It keeps all calls since its start, and a clone repeats them on a new node
-//! when it first needs one. Not here: the user's types (`erased`).
+//! A process can be cloned although the user's node cannot. It keeps all calls since its start, and
+//! a clone repeats them on a new node when it first needs one. Not here: the user's types
+//! (`erased`).
 
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
@@ -11,7 +13,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use squall_raft::hash_encoding::{HashEncode, Sink};
-use squall_raft::process::{Boot, Effect, Effects, Input, Label, Lane, MessageLabel, OpId, Process, RequestId};
+use squall_raft::process::{
+    Boot, Effect, Effects, Input, Label, Lane, MessageLabel, OpId, Process, RequestId,
+};
 use squall_raft::shared::SharedVec;
 use squall_raft::types::{LocalTime, NodeId};
 
@@ -45,7 +49,8 @@ pub struct Host {
     last_op: OpId,
     /// The latest copy of each request that has no answer yet.
     open: BTreeMap<Id, RequestId>,
-    /// The context and the records with which the node was started. `None` while the journal is being read.
+    /// The context and the records with which the node was started. `None` while the journal is
+    /// being read.
     start: Option<Rc<(Context, Vec<Bytes>)>>,
     calls: SharedVec<(LocalTime, Call)>,
     node: Unshared,
@@ -71,7 +76,10 @@ impl Host {
         let (context, records) = self.start.as_deref()?;
         let repeat = || {
             let context = &mut context.clone();
-            let mut node = self.protocol.guard.call("in `start`", || self.protocol.code.start(records, context));
+            let mut node = self
+                .protocol
+                .guard
+                .call("in `start`", || self.protocol.code.start(records, context));
             for (now, call) in self.calls.iter() {
                 context.now = *now;
                 self.protocol.guard.call(call.place(), || node.call(call.clone(), context));
@@ -85,7 +93,10 @@ impl Host {
     fn start(&mut self, records: Vec<Bytes>) {
         let first = self.context.clone();
         self.context.wishes.push(Wish::Report(Report::Started(records.len())));
-        let node = self.protocol.guard.call("in `start`", || self.protocol.code.start(&records, &mut self.context));
+        let node = self
+            .protocol
+            .guard
+            .call("in `start`", || self.protocol.code.start(&records, &mut self.context));
         (self.node, self.start) = (Unshared(node.into()), Some(Rc::new((first, records))));
     }
 
@@ -120,7 +131,9 @@ impl Host {
                         out.push(Effect::Reply { to, reply });
                     }
                 }
-                Wish::Obeyed(to, fault, has_begun) => out.push(Effect::Reply { to, reply: Reply::Order { fault, has_begun } }),
+                Wish::Obeyed(to, fault, has_begun) => {
+                    out.push(Effect::Reply { to, reply: Reply::Order { fault, has_begun } })
+                }
                 Wish::Report(report) => out.observe(report),
             }
         }
@@ -138,7 +151,11 @@ impl Process for Host {
     type Reply = Reply;
     type Observation = Report;
 
-    fn boot(Config { protocol, me, ids, plan }: Config, boot: Boot, out: &mut Effects<Self>) -> Self {
+    fn boot(
+        Config { protocol, me, ids, plan }: Config,
+        boot: Boot,
+        out: &mut Effects<Self>,
+    ) -> Self {
         let mut host = Self {
             protocol,
             context: Context::new(me, ids, plan, boot),
@@ -160,14 +177,23 @@ impl Process for Host {
                 self.context.wake_at = None;
                 self.call(Call::Timer);
             }
-            Input::Message { from, message } => self.call(Call::Message(self.context.ids[position(from.0)], message)),
+            Input::Message { from, message } => {
+                self.call(Call::Message(self.context.ids[position(from.0)], message))
+            }
             Input::Request { id, request } => self.take_request(id, request),
-            Input::Requests(requests) => requests.into_iter().for_each(|(id, request)| self.take_request(id, request)),
+            Input::Requests(requests) => {
+                requests.into_iter().for_each(|(id, request)| self.take_request(id, request))
+            }
             Input::DiskDone { result, .. } => match self.journal.done(result) {
                 Ok(Progress::Nothing) => {}
                 Ok(Progress::Recovered(records)) => self.start(records),
-                Ok(Progress::Written(records)) => records.into_iter().for_each(|record| self.call(Call::Written(record))),
-                Err(_) => return out.push(Effect::Halt { reason: "an operation of its journal has failed" }),
+                Ok(Progress::Written(records)) => {
+                    records.into_iter().for_each(|record| self.call(Call::Written(record)))
+                }
+                Err(_) => {
+                    return out
+                        .push(Effect::Halt { reason: "an operation of its journal has failed" });
+                }
             },
         }
         self.carry_out(out);
@@ -188,10 +214,14 @@ impl Described for Host {
             Asking::Leader(request) | Asking::Any(request) => {
                 format!("#{} {}", request.id.number, request.operation.words())
             }
-            Asking::Own(request) => shortened(&format!("#{} {:?}", request.id.number, request.value)),
+            Asking::Own(request) => {
+                shortened(&format!("#{} {:?}", request.id.number, request.value))
+            }
             Asking::Order(_, Order::Campaign) => "request to campaign".to_owned(),
             Asking::Order(_, Order::Snapshot) => "request to take a snapshot".to_owned(),
-            Asking::Order(_, Order::HandOver(to)) => format!("request to transfer leadership to {to}"),
+            Asking::Order(_, Order::HandOver(to)) => {
+                format!("request to transfer leadership to {to}")
+            }
             Asking::Order(_, Order::Members { voters, learners }) => {
                 format!("request for the voters {voters:?} and the learners {learners:?}")
             }
@@ -235,7 +265,10 @@ impl Described for Host {
     fn view(&self, _: Option<LocalTime>) -> Option<View> {
         let node = self.node()?;
         let state = self.protocol.guard.call("while it is shown", || format!("{node:?}"));
-        Some(View { lines: vec![format!("is {}", shortened(&state))], fields: serde_json::json!({ "state": state }) })
+        Some(View {
+            lines: vec![format!("is {}", shortened(&state))],
+            fields: serde_json::json!({ "state": state }),
+        })
     }
 }
 
@@ -267,7 +300,9 @@ impl HashEncode for Asking {
     fn encode<S: Sink>(&self, sink: &mut S) {
         match self {
             // The plan and the earlier answers decide the operation.
-            Self::Leader(Request { id, .. }) | Self::Any(Request { id, .. }) | Self::Own(OwnRequest { id, .. }) => {
+            Self::Leader(Request { id, .. })
+            | Self::Any(Request { id, .. })
+            | Self::Own(OwnRequest { id, .. }) => {
                 [id.client, id.number].into_iter().for_each(|n| sink.u64(n))
             }
             Self::Order(..) => sink.bytes(format!("{self:?}").as_bytes()),

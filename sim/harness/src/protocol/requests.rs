@@ -1,6 +1,7 @@
 //! Requests and answers of a protocol's own types.
 //!
-//! A plan keeps each request as text, as it keeps the commands of a state machine. Not here: drawing them (`application::operations`).
+//! A plan keeps each request as text, as it keeps the commands of a state machine. Not here:
+//! drawing them (`application::operations`).
 
 use std::any::Any;
 use std::fmt::Debug;
@@ -17,7 +18,8 @@ use crate::plan::Operation;
 /// A protocol with its own requests and answers, in place of those of a key-value store.
 #[expect(unused_variables, reason = "the names of the arguments describe them")]
 pub trait Serves: Protocol {
-    /// A request of a client. Its variants are the operations, and their fields are drawn from the seed.
+    /// A request of a client. Its variants are the operations, and their fields are drawn from the
+    /// seed.
     type Request: Clone + Debug + Serialize + DeserializeOwned + 'static;
 
     /// An answer to a request. Traces show its `Debug` text, and the trace hash covers that text.
@@ -26,7 +28,8 @@ pub trait Serves: Protocol {
     /// Takes a client's request. [`Io::reply`] answers it, in this call or a later one.
     fn serve(&mut self, id: Id, request: Self::Request, io: &mut Io<'_, Self>);
 
-    /// Returns whether a request changes nothing. A client repeats such a request if it gets no answer.
+    /// Returns whether a request changes nothing. A client repeats such a request if it gets no
+    /// answer.
     fn is_read(request: &Self::Request) -> bool {
         false
     }
@@ -84,7 +87,8 @@ impl<Q: Any + Debug + Serialize + DeserializeOwned> AnyRequests for Requests<Q> 
 
     fn request(&self, id: Id, planned: &Operation) -> (OwnRequest, bool) {
         let text = operations::command(planned);
-        let request: Q = value::parse(text).unwrap_or_else(|why| panic!("{text} cannot be read back: {why}"));
+        let request: Q =
+            value::parse(text).unwrap_or_else(|why| panic!("{text} cannot be read back: {why}"));
         let is_read = (self.is_read)(&request);
         (OwnRequest { id, value: Value::of(request), serve: self.serve }, is_read)
     }

@@ -32,7 +32,8 @@ pub struct Call<Q, A> {
 pub(super) type AnyCall = Call<Value, Value>;
 
 /// A rule over nodes and calls of any type.
-pub(super) type Rule = Arc<dyn Fn(&[(u64, &dyn Running)], &[AnyCall]) -> Result<(), String> + Send + Sync>;
+pub(super) type Rule =
+    Arc<dyn Fn(&[(u64, &dyn Running)], &[AnyCall]) -> Result<(), String> + Send + Sync>;
 
 /// The object as which a protocol must answer.
 #[derive(Clone, Default)]
@@ -72,12 +73,17 @@ impl Rules {
         name: &str,
         holds: impl Fn(&[(u64, &P)], &[Call<Q, A>]) -> Result<(), String> + Send + Sync + 'static,
     ) {
-        self.eventually.push((name.to_owned(), Arc::new(move |nodes, calls| holds(&typed_nodes(nodes), &typed(calls)))));
+        self.eventually.push((
+            name.to_owned(),
+            Arc::new(move |nodes, calls| holds(&typed_nodes(nodes), &typed(calls))),
+        ));
     }
 
     /// Returns whether clients must keep their calls.
     pub(super) fn need_calls(&self) -> bool {
-        matches!(self.answers, Answers::Own(_)) || !self.checks.is_empty() || !self.eventually.is_empty()
+        matches!(self.answers, Answers::Own(_))
+            || !self.checks.is_empty()
+            || !self.eventually.is_empty()
     }
 }
 

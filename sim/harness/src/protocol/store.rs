@@ -14,7 +14,8 @@ use crate::run::text::quoted;
 pub struct Id {
     /// The client.
     pub client: u64,
-    /// The number of the operation within that client. A client may have several in flight, so they may arrive in any order.
+    /// The number of the operation within that client. A client may have several in flight, so they
+    /// may arrive in any order.
     pub number: u64,
 }
 
@@ -58,7 +59,12 @@ impl Operation {
             Self::Put { key, value } => format!("{} put {}", quoted(key), quoted(value)),
             Self::Append { key, value } => format!("{} append {}", quoted(key), quoted(value)),
             Self::Cas { key, expected, value } => {
-                format!("{} cas {} to {}", quoted(key), expected.as_ref().map_or("absent".to_owned(), quoted), quoted(value))
+                format!(
+                    "{} cas {} to {}",
+                    quoted(key),
+                    expected.as_ref().map_or("absent".to_owned(), quoted),
+                    quoted(value)
+                )
             }
             Self::Delete { key } => format!("{} delete", quoted(key)),
         }
@@ -82,7 +88,9 @@ impl Answer {
         match self {
             Self::Done => "done".to_owned(),
             Self::Value(value) => value.as_ref().map_or("absent".to_owned(), quoted),
-            Self::Changed(has_changed) => if *has_changed { "changed" } else { "unchanged" }.to_owned(),
+            Self::Changed(has_changed) => {
+                if *has_changed { "changed" } else { "unchanged" }.to_owned()
+            }
         }
     }
 }
@@ -109,12 +117,13 @@ impl Store {
     }
 }
 
-/// A [`Store`] that carries out each write once, however often it is in the log. It suits a protocol that
-/// [deduplicates](super::Protocol::DEDUPLICATES).
+/// A [`Store`] that carries out each write once, however often it is in the log. It suits a
+/// protocol that [deduplicates](super::Protocol::DEDUPLICATES).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Replica {
     store: Store,
-    /// For each client and each 32 of its numbers: two bits for each write, which say that it was done and has changed a value.
+    /// For each client and each 32 of its numbers: two bits for each write, which say that it was
+    /// done and has changed a value.
     done: BTreeMap<(u64, u64), u64>,
     digest: u64,
 }
@@ -126,12 +135,16 @@ impl Replica {
             return self.store.apply(operation);
         }
         self.digest = crate::entropy::v1::mix(self.digest, id.client, id.number, 0, 0);
-        let (bits, shift) = (self.done.entry((id.client, id.number / 32)).or_default(), id.number % 32 * 2);
+        let (bits, shift) =
+            (self.done.entry((id.client, id.number / 32)).or_default(), id.number % 32 * 2);
         if *bits >> shift & 1 == 0 {
-            *bits |= if self.store.apply(operation) == Answer::Changed(true) { 3 } else { 1 } << shift;
+            *bits |=
+                if self.store.apply(operation) == Answer::Changed(true) { 3 } else { 1 } << shift;
         }
         match operation {
-            Operation::Cas { .. } | Operation::Delete { .. } => Answer::Changed(*bits >> shift & 2 != 0),
+            Operation::Cas { .. } | Operation::Delete { .. } => {
+                Answer::Changed(*bits >> shift & 2 != 0)
+            }
             _ => Answer::Done,
         }
     }

@@ -1,7 +1,8 @@
 //! A user's protocol as a system under test.
 //!
-//! A healed cluster must answer a write and a read that began after the healing, if its clients try any. Then no operation may stay
-//! open. Not here: the protocol's process (`node`), and its test target (`target`).
+//! A healed cluster must answer a write and a read that began after the healing, if its clients try
+//! any. Then no operation may stay open. Not here: the protocol's process (`node`), and its test
+//! target (`target`).
 
 use std::sync::Arc;
 
@@ -36,7 +37,8 @@ use crate::run::settings::{self, SettingsError};
 use crate::run::sight::Sight;
 use crate::scenario::{Event, Mark, Nanos, What};
 use crate::system::{
-    Abilities, At, Hooks, Judging, Notice, Proposal, Setup, Standing, System, SystemAction, SystemKind, WrongAnswer, words_of,
+    Abilities, At, Hooks, Judging, Notice, Proposal, Setup, Standing, System, SystemAction,
+    SystemKind, WrongAnswer, words_of,
 };
 use crate::world::{Observer, WorldEvent};
 
@@ -53,7 +55,13 @@ pub struct OwnProtocol {
 
 impl OwnProtocol {
     pub(crate) fn new(name: &str, code: Arc<dyn Code>) -> Self {
-        Self { claims: code.claims(), code, rules: Arc::default(), requests: None, guard: Guard::new(name) }
+        Self {
+            claims: code.claims(),
+            code,
+            rules: Arc::default(),
+            requests: None,
+            guard: Guard::new(name),
+        }
     }
 
     /// The same protocol with a guard of its own.
@@ -63,8 +71,15 @@ impl OwnProtocol {
 
     pub(crate) fn cannot(&self) -> Vec<Capability> {
         let Claims { is_raft, rejoins, kinds, cannot, .. } = self.claims;
-        let of_kinds: &[_] = if is_raft || !kinds.is_empty() { &[] } else { &[Capability::MessageKinds] };
-        [&self.system_kind().row().cannot[..], of_kinds, if rejoins { &[] } else { &[Capability::Renewal] }, cannot].concat()
+        let of_kinds: &[_] =
+            if is_raft || !kinds.is_empty() { &[] } else { &[Capability::MessageKinds] };
+        [
+            &self.system_kind().row().cannot[..],
+            of_kinds,
+            if rejoins { &[] } else { &[Capability::Renewal] },
+            cannot,
+        ]
+        .concat()
     }
 }
 
@@ -96,7 +111,10 @@ impl Observer<Host> for Judge {
             WorldEvent::Observed { node: id @ NodeId(node), observation } => match *observation {
                 Report::Started(_) => sight.came_up(node, 0),
                 Report::Role(role, epoch)
-                    if sight.cluster.get(node).is_some_and(|view| (view.role, view.term) == (role, epoch)) => {}
+                    if sight
+                        .cluster
+                        .get(node)
+                        .is_some_and(|view| (view.role, view.term) == (role, epoch)) => {}
                 Report::Role(role, epoch) => sight.became(node, epoch, role),
                 Report::Mark(name) => {
                     self.guard.marks().insert(name.to_owned());
@@ -104,14 +122,23 @@ impl Observer<Host> for Judge {
                 }
                 Report::Raft(fact) => self.raft.reported(at(id), fact, sight),
                 Report::Failed(ref error) => {
-                    sight
-                        .found_by("halts", Some(Violation::new(Property::Recoverability, format!("node {node} fails: {error}"))));
+                    sight.found_by(
+                        "halts",
+                        Some(Violation::new(
+                            Property::Recoverability,
+                            format!("node {node} fails: {error}"),
+                        )),
+                    );
                 }
             },
-            WorldEvent::Killed { node, .. } | WorldEvent::PowerLost { node, .. } | WorldEvent::Halted { node, .. } => {
+            WorldEvent::Killed { node, .. }
+            | WorldEvent::PowerLost { node, .. }
+            | WorldEvent::Halted { node, .. } => {
                 self.raft.stopped(at(node), sight);
             }
-            WorldEvent::Sent { from, message, .. } => passed(sight, from, message.kind, (Event::Sent, Event::SnapshotPartSent)),
+            WorldEvent::Sent { from, message, .. } => {
+                passed(sight, from, message.kind, (Event::Sent, Event::SnapshotPartSent))
+            }
             WorldEvent::Delivered { to, message, .. } => {
                 passed(sight, to, message.kind, (Event::Received, Event::SnapshotPartReceived))
             }
@@ -146,11 +173,23 @@ impl System for OwnProtocol {
         let (mut plan, cannot) = (Arc::unwrap_or_clone(plan), self.cannot());
         let mut ignored = leave_out_conditions(&mut plan, &cannot);
         ignored.extend(
-            plan.engine.changed().into_iter().filter(|name| *name != "election_timeout" && !self.claims.settings.contains(name)),
+            plan.engine
+                .changed()
+                .into_iter()
+                .filter(|name| *name != "election_timeout" && !self.claims.settings.contains(name)),
         );
-        ignored.extend((self.claims.is_raft && crate::systems::raft::end_partial_faults(&mut plan)).then_some("permanent"));
-        let (ids, plan) = (Arc::<[u64]>::from(self.claims.ids.draw(plan.seed, plan.nodes)), Arc::new(plan));
-        let config = |me| Config { protocol: self.clone(), me, ids: Arc::clone(&ids), plan: Arc::clone(&plan) };
+        ignored.extend(
+            (self.claims.is_raft && crate::systems::raft::end_partial_faults(&mut plan))
+                .then_some("permanent"),
+        );
+        let (ids, plan) =
+            (Arc::<[u64]>::from(self.claims.ids.draw(plan.seed, plan.nodes)), Arc::new(plan));
+        let config = |me| Config {
+            protocol: self.clone(),
+            me,
+            ids: Arc::clone(&ids),
+            plan: Arc::clone(&plan),
+        };
         let nodes = (1..).map(NodeId).zip(ids.iter().copied().map(config)).collect();
         let mut settings = settings::world(&plan);
         if !self.claims.deduplicates {
@@ -178,7 +217,8 @@ impl System for OwnProtocol {
     }
 
     fn spec(&self) -> Option<Kv> {
-        (matches!(self.rules.answers, Answers::KeyValue) && self.rules.checks.is_empty()).then_some(Kv)
+        (matches!(self.rules.answers, Answers::KeyValue) && self.rules.checks.is_empty())
+            .then_some(Kv)
     }
 
     fn judge_history(&self, _: &Judge, clients: &Clients<Self>) -> Option<WrongAnswer> {
@@ -186,15 +226,22 @@ impl System for OwnProtocol {
         for (name, holds) in &self.rules.checks {
             if let Err(why) = self.guard.call("in a rule of `check`", || holds(&[], &calls)) {
                 return Some(WrongAnswer::new(
-                    Violation::new(Property::StateMachineSafety, format!("{name} does not hold:\n  {why}")),
+                    Violation::new(
+                        Property::StateMachineSafety,
+                        format!("{name} does not hold:\n  {why}"),
+                    ),
                     None,
                 ));
             }
         }
         match &self.rules.answers {
-            Answers::KeyValue => search(&Kv, history.cloned().collect(), Options::default().search_max),
+            Answers::KeyValue => {
+                search(&Kv, history.cloned().collect(), Options::default().search_max)
+            }
             Answers::Own(own) => {
-                let reads = Vec::from_iter(history.map(|operation| matches!(operation.input, Input::Get { .. })));
+                let reads = Vec::from_iter(
+                    history.map(|operation| matches!(operation.input, Input::Get { .. })),
+                );
                 model::judge(&**own, &self.guard, calls, &reads)
             }
             Answers::Any => None,
@@ -209,11 +256,17 @@ impl System for OwnProtocol {
     }
 
     fn operation_words(&self, input: &Input, output: Option<&Output>) -> String {
-        if self.requests.is_some() { caller::own_words(input, output) } else { words_of(&Kv, input, output) }
+        if self.requests.is_some() {
+            caller::own_words(input, output)
+        } else {
+            words_of(&Kv, input, output)
+        }
     }
 
     fn history_text(&self, _: &Judge, clients: &Clients<Self>) -> Option<String> {
-        let history = History::new(clients.history().iter().cloned().collect()).ok().filter(|_| self.requests.is_none())?;
+        let history = History::new(clients.history().iter().cloned().collect())
+            .ok()
+            .filter(|_| self.requests.is_none())?;
         Some(jsonl::write(&Kv, "kv", &history, &vec![None; clients.history().len()]))
     }
 }
@@ -226,7 +279,10 @@ impl Hooks<Self> for OwnProtocol {
                 with_nodes(cx, &|_| true, &mut |nodes| {
                     found = self.guard.call("in `invariant`", || self.code.invariant(nodes)).err()
                 });
-                cx.judge.sight.found_by("invariant", found.map(|found| Violation::new(Property::StateMachineSafety, found)));
+                cx.judge.sight.found_by(
+                    "invariant",
+                    found.map(|found| Violation::new(Property::StateMachineSafety, found)),
+                );
                 if self.claims.is_raft {
                     outages::judge(self, cx);
                 }
@@ -234,7 +290,9 @@ impl Hooks<Self> for OwnProtocol {
             Notice::FaultBegins(what, nodes) => cx.judge.outage.fault_began(what, nodes),
             Notice::Inject(SystemAction::Wipe { node, fault }) => renewals::begin(cx, node, fault),
             Notice::Alarm(..) => renewals::proceed(self, cx),
-            Notice::Inject(SystemAction::AdminRequest { fault, to, order }) => admin_requests::give(self, cx, (fault, to, order)),
+            Notice::Inject(SystemAction::AdminRequest { fault, to, order }) => {
+                admin_requests::give(self, cx, (fault, to, order))
+            }
             Notice::Answered(_, &Reply::Order { fault, has_begun }) => {
                 cx.tried(fault, has_begun);
                 cx.judge.sight.marks.hit_if(!has_begun, Mark::OrderRefused);
@@ -245,7 +303,10 @@ impl Hooks<Self> for OwnProtocol {
 
     fn agrees(&mut self, cx: &mut Context<'_, Self>, proposal: Proposal<'_>) -> bool {
         match proposal {
-            Proposal::StopClients => unserved(cx).is_none() || cx.clients.iter().all(crate::run::clients::Client::is_finished),
+            Proposal::StopClients => {
+                unserved(cx).is_none()
+                    || cx.clients.iter().all(crate::run::clients::Client::is_finished)
+            }
             Proposal::End { .. } => self.rules.eventually.is_empty() || eventually::hold(self, cx),
             _ => true,
         }
@@ -256,7 +317,11 @@ impl Hooks<Self> for OwnProtocol {
     }
 
     fn progress(&self, cx: &Context<'_, Self>) -> u64 {
-        if self.claims.is_raft { cx.judge.raft.commit } else { cx.clients.totals().completed - cx.clients.totals().reads }
+        if self.claims.is_raft {
+            cx.judge.raft.commit
+        } else {
+            cx.clients.totals().completed - cx.clients.totals().reads
+        }
     }
 
     fn standing(&mut self, cx: &mut Context<'_, Self>) -> Standing {
@@ -271,14 +336,21 @@ impl Hooks<Self> for OwnProtocol {
             cx.end_slow_operations();
             demands::retire_former_members(cx);
         }
-        let bound_ns = cx.plan.settle_election_timeouts.saturating_mul(cx.plan.engine.election_timeout.high.0);
-        let (unmet, missing) = is_raft.then(|| demands::missing(cx)).flatten().or_else(|| missing_answer(cx)).unzip();
-        let violation =
-            |what| Violation::new(Property::Liveness, format!("{} after the faults have ended, {what}", Nanos(bound_ns)));
+        let bound_ns =
+            cx.plan.settle_election_timeouts.saturating_mul(cx.plan.engine.election_timeout.high.0);
+        let (unmet, missing) =
+            is_raft.then(|| demands::missing(cx)).flatten().or_else(|| missing_answer(cx)).unzip();
+        let violation = |what| {
+            Violation::new(
+                Property::Liveness,
+                format!("{} after the faults have ended, {what}", Nanos(bound_ns)),
+            )
+        };
         Standing {
             verdict: missing.map(violation).map_or(Ok(()), Err),
             unmet: unmet.flatten(),
-            is_overdue: cx.now_ns() - cx.healing().at_ns >= bound_ns && !(is_raft && demands::is_catching_up(cx, bound_ns)),
+            is_overdue: cx.now_ns() - cx.healing().at_ns >= bound_ns
+                && !(is_raft && demands::is_catching_up(cx, bound_ns)),
         }
     }
 }
@@ -286,7 +358,11 @@ impl Hooks<Self> for OwnProtocol {
 type Look<'a> = dyn FnMut(&[(u64, &dyn Running)]) + 'a;
 
 /// Lends all running nodes whose numbers are chosen, each after its id.
-pub(super) fn with_nodes(cx: &Context<'_, OwnProtocol>, is_chosen: &dyn Fn(u64) -> bool, look: &mut Look<'_>) {
+pub(super) fn with_nodes(
+    cx: &Context<'_, OwnProtocol>,
+    is_chosen: &dyn Fn(u64) -> bool,
+    look: &mut Look<'_>,
+) {
     collect_nodes(cx, is_chosen, 1, Vec::with_capacity(8), look);
 }
 
@@ -302,7 +378,8 @@ fn collect_nodes(
         return look(&before);
     }
     let with_it = |host: &Host| {
-        let (node, mut all) = (host.node().filter(|_| is_chosen(next))?, std::mem::take(&mut before));
+        let (node, mut all) =
+            (host.node().filter(|_| is_chosen(next))?, std::mem::take(&mut before));
         all.push((host.id(), node));
         collect_nodes(cx, is_chosen, next + 1, all, look);
         Some(())
@@ -312,16 +389,19 @@ fn collect_nodes(
     }
 }
 
-/// The first answer that the clients of a healed cluster lack, in words, after its demand if any cluster has that one.
+/// The first answer that the clients of a healed cluster lack, in words, after its demand if any
+/// cluster has that one.
 fn missing_answer(cx: &Context<'_, OwnProtocol>) -> Option<(Option<Demand>, String)> {
     if let Some(kind) = unserved(cx) {
         return Some((None, format!("no {kind} that began after the healing is answered")));
     }
-    let (client, number) = cx.clients.iter().find_map(|client| Some((client.id(), client.unanswered()?.0 + 1)))?;
+    let (client, number) =
+        cx.clients.iter().find_map(|client| Some((client.id(), client.unanswered()?.0 + 1)))?;
     Some((Some(Demand::Outcomes), format!("operation {number} of client {client} has no outcome")))
 }
 
-/// The kind of operation, if any, that clients have tried since the healing without a single answer.
+/// The kind of operation, if any, that clients have tried since the healing without a single
+/// answer.
 fn unserved(cx: &Context<'_, OwnProtocol>) -> Option<&'static str> {
     let is_late = |at_ns: Option<u64>| at_ns > Some(cx.healing().at_ns);
     let is_served = |is_read| {
@@ -332,8 +412,15 @@ fn unserved(cx: &Context<'_, OwnProtocol>) -> Option<&'static str> {
     };
     // A refusal is no answer, or a protocol that refuses everything would pass.
     let was_tried = |is_read| {
-        let mut failed = cx.clients.history().iter().filter(|operation| !matches!(operation.outcome, Outcome::Ok(_)));
-        failed.any(|operation| is_late(Some(operation.invoked_at)) && matches!(operation.input, Input::Get { .. }) == is_read)
+        let mut failed = cx
+            .clients
+            .history()
+            .iter()
+            .filter(|operation| !matches!(operation.outcome, Outcome::Ok(_)));
+        failed.any(|operation| {
+            is_late(Some(operation.invoked_at))
+                && matches!(operation.input, Input::Get { .. }) == is_read
+        })
     };
     [(false, "write"), (true, "read")]
         .into_iter()
@@ -341,7 +428,8 @@ fn unserved(cx: &Context<'_, OwnProtocol>) -> Option<&'static str> {
         .map(|(_, kind)| kind)
 }
 
-/// Removes the conditions of links and clocks that a protocol cannot meet. Returns the names of those that the plan had.
+/// Removes the conditions of links and clocks that a protocol cannot meet. Returns the names of
+/// those that the plan had.
 fn leave_out_conditions(plan: &mut Plan, cannot: &[Capability]) -> Vec<&'static str> {
     let mut ignored = Vec::new();
     let mut leaves_out = |capability: Capability, is_used: bool| {
@@ -351,17 +439,24 @@ fn leave_out_conditions(plan: &mut Plan, cannot: &[Capability]) -> Vec<&'static 
     };
     let weather = [Capability::Loss, Capability::Duplication, Capability::Reordering];
     let network = &mut plan.network;
-    for (capability, ppm) in
-        weather.into_iter().zip([&mut network.loss_ppm, &mut network.duplicate_ppm, &mut network.reorder_ppm])
-    {
+    for (capability, ppm) in weather.into_iter().zip([
+        &mut network.loss_ppm,
+        &mut network.duplicate_ppm,
+        &mut network.reorder_ppm,
+    ]) {
         if leaves_out(capability, *ppm > 0) {
             *ppm = 0;
         }
     }
     // A fault that asks for nothing else is counted when it would begin.
-    for fault in plan.faults.iter_mut().filter(|fault| fault.what.asks_for().iter().any(|asked| !cannot.contains(asked))) {
+    for fault in plan
+        .faults
+        .iter_mut()
+        .filter(|fault| fault.what.asks_for().iter().any(|asked| !cannot.contains(asked)))
+    {
         if let What::Link { loss_ppm, duplicate_ppm, reorder_ppm, .. } = &mut fault.what {
-            for (capability, ppm) in weather.into_iter().zip([loss_ppm, duplicate_ppm, reorder_ppm]) {
+            for (capability, ppm) in weather.into_iter().zip([loss_ppm, duplicate_ppm, reorder_ppm])
+            {
                 ppm.take_if(|_| leaves_out(capability, true));
             }
         }

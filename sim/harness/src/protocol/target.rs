@@ -29,7 +29,8 @@ use crate::scenario::vocabulary::Vocabulary;
 use crate::scenario::{Event, Invalid, MessageKind, Path, ScenarioError, Source};
 use crate::system::System as _;
 
-/// A protocol as the second argument of [`judge`](crate::runner::single::judge), for programs that run single plans.
+/// A protocol as the second argument of [`judge`](crate::runner::single::judge), for programs that
+/// run single plans.
 #[must_use]
 pub fn system<P: Protocol>(name: &str) -> OwnProtocol {
     OwnProtocol::new(name, Arc::new(Typed::<P>(PhantomData)))
@@ -45,14 +46,16 @@ pub enum Workload<Q> {
     Nothing,
 }
 
-/// A protocol for the campaigns of this process, whose scenarios then take its names. An error says which of its claims is wrong.
+/// A protocol for the campaigns of this process, whose scenarios then take its names. An error says
+/// which of its claims is wrong.
 pub fn guarded<Q: Debug + Serialize + DeserializeOwned + 'static>(
     protocol: OwnProtocol,
     workload: Workload<Q>,
     rules: Rules,
 ) -> Result<Box<dyn AnySystem>, String> {
     let has_requests = !matches!(workload, Workload::Nothing);
-    let requests = if let Workload::Own(requests) = workload { Some(Arc::new(requests) as _) } else { None };
+    let requests =
+        if let Workload::Own(requests) = workload { Some(Arc::new(requests) as _) } else { None };
     install(OwnProtocol { requests, rules: Arc::new(rules), ..protocol }, has_requests)
 }
 
@@ -60,14 +63,20 @@ fn install(protocol: OwnProtocol, has_requests: bool) -> Result<Box<dyn AnySyste
     let Claims { settings, kinds, marks, is_raft, .. } = protocol.claims;
     if let Some(found) = settings.iter().find(|found| !Engine::names().contains(found)) {
         let hint = suggest(found, Engine::names().into_iter());
-        return Err(format!("found {found:?} in `SETTINGS`, expected a field of `engine` or `limits`{hint}"));
+        return Err(format!(
+            "found {found:?} in `SETTINGS`, expected a field of `engine` or `limits`{hint}"
+        ));
     }
     if let Some(at) = (0..kinds.len()).find(|at| kinds[..*at].contains(&kinds[*at])) {
         return Err(format!("found {:?} twice in `KINDS`, expected each kind once", kinds[at]));
     }
-    let events: &[_] = if is_raft { &Event::ALL } else { &[Event::Sync, Event::Recovered, Event::BecomeLeader] };
+    let events: &[_] =
+        if is_raft { &Event::ALL } else { &[Event::Sync, Event::Recovered, Event::BecomeLeader] };
     Vocabulary { kinds, marks, events, has_programs: false }.install();
-    let operations = protocol.requests.as_ref().map(|own| Operations::of(own.commands(), &|text| own.is_read(text)));
+    let operations = protocol
+        .requests
+        .as_ref()
+        .map(|own| Operations::of(own.commands(), &|text| own.is_read(text)));
     Ok(Box::new(Guarded { operations: operations.transpose()?, protocol, has_requests }))
 }
 
@@ -79,21 +88,37 @@ struct Guarded {
     has_requests: bool,
 }
 
-/// Takes out each field `kind` or `kinds` that names a message which the protocol lacks. Its fault then hits any of its own kinds.
+/// Takes out each field `kind` or `kinds` that names a message which the protocol lacks. Its fault
+/// then hits any of its own kinds.
 fn without_foreign_kinds(bundled: &str) -> String {
     let text = Text::new(bundled);
     let says = |at: usize| text.says(text.tokens()[at]);
-    let is_foreign = |at| says(at).starts_with('"') && MessageKind::from_name(says(at).trim_matches('"')).is_none();
-    let fields = (0..text.tokens().len()).filter(|at| text.punct(*at) == Some('(')).flat_map(|open| text.items(open));
-    let foreign = fields.filter(|field| matches!(says(field.start), "kind" | "kinds") && field.clone().any(is_foreign));
+    let is_foreign = |at| {
+        says(at).starts_with('"') && MessageKind::from_name(says(at).trim_matches('"')).is_none()
+    };
+    let fields = (0..text.tokens().len())
+        .filter(|at| text.punct(*at) == Some('('))
+        .flat_map(|open| text.items(open));
+    let foreign = fields.filter(|field| {
+        matches!(says(field.start), "kind" | "kinds") && field.clone().any(is_foreign)
+    });
     blanked(bundled, &Vec::from_iter(foreign.map(|field| text.with_comma(field))))
 }
 
 impl AnySystem for Guarded {
-    fn split(&self, source: &Source, is_bundled: bool) -> Result<(String, ScenarioExtras), ScenarioError> {
+    fn split(
+        &self,
+        source: &Source,
+        is_bundled: bool,
+    ) -> Result<(String, ScenarioExtras), ScenarioError> {
         let marks = self.protocol.claims.marks;
         match is_bundled {
-            true => operations::split(&Source { text: without_foreign_kinds(&source.text), ..source.clone() }, true, None, marks),
+            true => operations::split(
+                &Source { text: without_foreign_kinds(&source.text), ..source.clone() },
+                true,
+                None,
+                marks,
+            ),
             false => operations::split(source, false, self.operations.as_ref(), marks),
         }
     }
@@ -103,8 +128,16 @@ impl AnySystem for Guarded {
         if !self.has_requests {
             plan.clients.iter_mut().for_each(|client| client.operations.clear());
         }
-        if let (Some(operations), Some(own), None) = (&self.operations, &self.protocol.requests, named.scenario.script()) {
-            operations.fill(&mut plan, &extras.weights, own.commands(), &Links::default(), &self.protocol.anew().guard);
+        if let (Some(operations), Some(own), None) =
+            (&self.operations, &self.protocol.requests, named.scenario.script())
+        {
+            operations.fill(
+                &mut plan,
+                &extras.weights,
+                own.commands(),
+                &Links::default(),
+                &self.protocol.anew().guard,
+            );
         }
         plan
     }
@@ -115,8 +148,15 @@ impl AnySystem for Guarded {
     }
 
     fn support(&self) -> Support {
-        let (cannot, has_listed_kinds) = (self.protocol.cannot(), !self.protocol.claims.kinds.is_empty());
-        Support { arenas: &[ArenaKind::World], cannot, has_listed_kinds, shows_leaders: false, surveys_log: false }
+        let (cannot, has_listed_kinds) =
+            (self.protocol.cannot(), !self.protocol.claims.kinds.is_empty());
+        Support {
+            arenas: &[ArenaKind::World],
+            cannot,
+            has_listed_kinds,
+            shows_leaders: false,
+            surveys_log: false,
+        }
     }
 
     fn properties(&self, _: ArenaKind) -> (Vec<Property>, Vec<Property>) {
@@ -130,7 +170,12 @@ impl AnySystem for Guarded {
         true
     }
 
-    fn judge_with_account(&self, plan: Arc<Plan>, how: How, _: &dyn Fn(&Ran)) -> Result<Accounted, SettingsError> {
+    fn judge_with_account(
+        &self,
+        plan: Arc<Plan>,
+        how: How,
+        _: &dyn Fn(&Ran),
+    ) -> Result<Accounted, SettingsError> {
         let protocol = self.protocol.anew();
         Arc::clone(&protocol.guard).judge(plan, protocol, how)
     }
@@ -145,7 +190,13 @@ impl AnySystem for Guarded {
         self.protocol.follow(plan, how, steering, follower)
     }
 
-    fn walk(&self, plan: &Arc<Plan>, how: How, part: Part, told: &mut dyn FnMut(u64, &Walk)) -> Result<Walk, SettingsError> {
+    fn walk(
+        &self,
+        plan: &Arc<Plan>,
+        how: How,
+        part: Part,
+        told: &mut dyn FnMut(u64, &Walk),
+    ) -> Result<Walk, SettingsError> {
         self.protocol.walk(plan, how, part, told)
     }
 }

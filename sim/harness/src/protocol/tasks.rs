@@ -1,10 +1,12 @@
 //! A deterministic executor for a node that is written with `async`.
 //!
-//! The node keeps its [`Tasks`], and calls [`Tasks::run`] at the end of each method of [`Protocol`]. Inside a task, the functions of
-//! this module take the place of a runtime. They panic anywhere else.
+//! The node keeps its [`Tasks`], and calls [`Tasks::run`] at the end of each method of
+//! [`Protocol`]. Inside a task, the functions of this module take the place of a runtime. They
+//! panic anywhere else.
 //!
-//! The seed picks the next one of the tasks that are ready, whatever the order in which they were woken. Sleeps end one at a
-//! time, and only while no task is ready. So a `select!` of a sleep and a channel has no choice to make.
+//! The seed picks the next one of the tasks that are ready, whatever the order in which they were
+//! woken. Sleeps end one at a time, and only while no task is ready. So a `select!` of a sleep and
+//! a channel has no choice to make.
 //!
 //! ```
 //! # use squall_harness as squall_sim;
@@ -100,7 +102,12 @@ impl Tasks {
     #[must_use]
     pub fn new<P: Protocol>(io: &Io<'_, P>) -> Self {
         let context = io.context.clone().into();
-        Self(Rc::new(Executor { context, tasks: RefCell::default(), count: Cell::new(0), queues: Shared::default() }))
+        Self(Rc::new(Executor {
+            context,
+            tasks: RefCell::default(),
+            count: Cell::new(0),
+            queues: Shared::default(),
+        }))
     }
 
     /// Adds a task, which begins in the next [`Self::run`].
@@ -116,7 +123,11 @@ impl Tasks {
         let (now, _entered) = (io.now(), Entered::new(&self.0));
         std::mem::swap(io.context, &mut self.0.context.borrow_mut());
         let is_idle = (0..POLLS_MAX).any(|_| !self.0.poll_one() && !self.0.end_sleep(now));
-        assert!(is_idle, "found tasks that wake each other {POLLS_MAX} times at one instant, expected them to wait");
+        assert!(
+            is_idle,
+            "found tasks that wake each other {POLLS_MAX} times at one instant, expected them to \
+             wait"
+        );
         std::mem::swap(io.context, &mut self.0.context.borrow_mut());
         if let Some((until, _)) = self.0.queues.lock().sleeps.keys().next() {
             io.wake_after(*until - now);
@@ -125,7 +136,8 @@ impl Tasks {
 }
 
 impl Drop for Tasks {
-    /// The destructors in a task may use the runtime. Nothing that they do leaves the node, which has crashed.
+    /// The destructors in a task may use the runtime. Nothing that they do leaves the node, which
+    /// has crashed.
     fn drop(&mut self) {
         let _entered = Entered::new(&self.0);
         while !self.0.tasks.take().is_empty() {}
@@ -157,9 +169,9 @@ impl Drop for Entered {
 impl Executor {
     #[track_caller]
     fn current() -> Rc<Self> {
-        CURRENT
-            .with_borrow(Clone::clone)
-            .expect("found a function of `tasks` outside of a task, expected it inside `Tasks::spawn`")
+        CURRENT.with_borrow(Clone::clone).expect(
+            "found a function of `tasks` outside of a task, expected it inside `Tasks::spawn`",
+        )
     }
 
     fn next_number(&self) -> u64 {
@@ -168,7 +180,9 @@ impl Executor {
 
     fn spawn(&self, future: Pin<Box<dyn Future<Output = ()>>>) {
         let number = self.next_number();
-        self.tasks.borrow_mut().insert(number, (future, Arc::new(TaskWaker(number, self.queues.clone())).into()));
+        self.tasks
+            .borrow_mut()
+            .insert(number, (future, Arc::new(TaskWaker(number, self.queues.clone())).into()));
         self.queues.lock().ready.insert(number);
     }
 
@@ -177,7 +191,9 @@ impl Executor {
         let mut queues = self.queues.lock();
         let place = match queues.ready.len() {
             0 | 1 => 0,
-            ready => usize::try_from(self.context.borrow_mut().random() % ready as u64).unwrap_or(0),
+            ready => {
+                usize::try_from(self.context.borrow_mut().random() % ready as u64).unwrap_or(0)
+            }
         };
         let Some(&number) = queues.ready.iter().nth(place) else { return false };
         queues.ready.remove(&number);
@@ -193,7 +209,13 @@ impl Executor {
 
     /// Returns whether a sleep was due.
     fn end_sleep(&self, now: Duration) -> bool {
-        let due = self.queues.lock().sleeps.first_entry().filter(|first| first.key().0 <= now).map(|first| first.remove());
+        let due = self
+            .queues
+            .lock()
+            .sleeps
+            .first_entry()
+            .filter(|first| first.key().0 <= now)
+            .map(|first| first.remove());
         due.map(Waker::wake).is_some()
     }
 }
@@ -217,7 +239,10 @@ pub fn with_io<P: Protocol, T>(act: impl FnOnce(&mut Io<'_, P>) -> T) -> T {
 #[track_caller]
 pub fn sleep(span: Duration) -> Sleep {
     let executor = Executor::current();
-    let key = (Duration::from_nanos(executor.context.borrow().now.0).saturating_add(span), executor.next_number());
+    let key = (
+        Duration::from_nanos(executor.context.borrow().now.0).saturating_add(span),
+        executor.next_number(),
+    );
     executor.queues.lock().sleeps.insert(key, Waker::noop().clone());
     Sleep { key, queues: executor.queues.clone() }
 }
@@ -234,7 +259,12 @@ impl Future for Sleep {
     type Output = ();
 
     fn poll(self: Pin<&mut Self>, context: &mut task::Context<'_>) -> Poll<()> {
-        let before = self.queues.lock().sleeps.get_mut(&self.key).map(|waker| std::mem::replace(waker, context.waker().clone()));
+        let before = self
+            .queues
+            .lock()
+            .sleeps
+            .get_mut(&self.key)
+            .map(|waker| std::mem::replace(waker, context.waker().clone()));
         if before.is_some() { Poll::Pending } else { Poll::Ready(()) }
     }
 }
@@ -265,9 +295,11 @@ mod tests {
         fn request(&mut self, _: crate::protocol::Request, _: &mut Io<'_, Self>) {}
     }
 
-    /// The order in which four tasks begin. Each one then sleeps for as many seconds as its number says.
+    /// The order in which four tasks begin. Each one then sleeps for as many seconds as its number
+    /// says.
     fn order(entropy: u64) -> Vec<u64> {
-        let scenario = Scenario::parse("", r#"Scenario(nodes: 1, safety: "1s", clients: [Kv()])"#).unwrap();
+        let scenario =
+            Scenario::parse("", r#"Scenario(nodes: 1, safety: "1s", clients: [Kv()])"#).unwrap();
         let boot = Boot { now: LocalTime(0), entropy, number: BootNumber(1) };
         let mut context = Context::new(1, [1].into(), Plan::draw("", &scenario, 1).into(), boot);
         let (io, seen) = (&mut Io::<Tasks>::new(&mut context), Rc::new(RefCell::new(Vec::new())));
@@ -282,7 +314,11 @@ mod tests {
         }
         tasks.run(io);
         let began = seen.take();
-        assert_eq!(io.context.wake_at, Some(LocalTime(1_000_000_000)), "a dropped sleep sets no timer");
+        assert_eq!(
+            io.context.wake_at,
+            Some(LocalTime(1_000_000_000)),
+            "a dropped sleep sets no timer"
+        );
         io.context.now = LocalTime(3_000_000_000);
         tasks.run(io);
         drop(tasks);

@@ -1,13 +1,19 @@
-//! The side of the formats. It is compiled once for each of them, and their errors pass through it unchanged.
+//! The side of the formats. It is compiled once for each of them, and their errors pass through it
+//! unchanged.
 
 use std::fmt;
 
-use serde::de::{self, DeserializeSeed, Deserializer, IgnoredAny, Unexpected, VariantAccess as _, Visitor};
+use serde::de::{
+    self, DeserializeSeed, Deserializer, IgnoredAny, Unexpected, VariantAccess as _, Visitor,
+};
 
 use super::{Ask, Parsed, Reader, Seed, Shape, Take};
 
 /// Lets a seed read from a deserializer.
-pub(super) fn lend<'de, D: Deserializer<'de>>(deserializer: D, seed: Seed<'_>) -> Result<(), D::Error> {
+pub(super) fn lend<'de, D: Deserializer<'de>>(
+    deserializer: D,
+    seed: Seed<'_>,
+) -> Result<(), D::Error> {
     let mut deserializer = Some(deserializer);
     serve(seed, &mut |ask| match (deserializer.take(), ask) {
         (Some(from), Ask::Visit(shape, take)) => visit(from, shape, AnyVisitor(take)),
@@ -16,7 +22,11 @@ pub(super) fn lend<'de, D: Deserializer<'de>>(deserializer: D, seed: Seed<'_>) -
     })
 }
 
-fn visit<'de, D: Deserializer<'de>>(from: D, shape: Shape, visitor: AnyVisitor<'_>) -> Result<(), D::Error> {
+fn visit<'de, D: Deserializer<'de>>(
+    from: D,
+    shape: Shape,
+    visitor: AnyVisitor<'_>,
+) -> Result<(), D::Error> {
     match shape {
         Shape::Any => from.deserialize_any(visitor),
         Shape::Bool => from.deserialize_bool(visitor),
@@ -39,22 +49,34 @@ fn visit<'de, D: Deserializer<'de>>(from: D, shape: Shape, visitor: AnyVisitor<'
     }
 }
 
-/// Answers the calls of a seed. The format's error has an unknown type, so it waits here while a stand-in ends the seed.
-fn serve<E: de::Error>(seed: Seed<'_>, answer: &mut dyn FnMut(Ask<'_>) -> Result<(), E>) -> Result<(), E> {
+/// Answers the calls of a seed. The format's error has an unknown type, so it waits here while a
+/// stand-in ends the seed.
+fn serve<E: de::Error>(
+    seed: Seed<'_>,
+    answer: &mut dyn FnMut(Ask<'_>) -> Result<(), E>,
+) -> Result<(), E> {
     let mut failure = None;
     let outcome = seed(Reader(&mut |ask| {
         failure = answer(ask).err();
         if failure.is_some() { Err(ron::Error::Eof) } else { Ok(()) }
     }));
-    outcome.map_err(|error| failure.filter(|_| error == ron::Error::Eof).unwrap_or_else(|| of_format(error)))
+    outcome.map_err(|error| {
+        failure.filter(|_| error == ron::Error::Eof).unwrap_or_else(|| of_format(error))
+    })
 }
 
 /// A type's error as an error of the format.
 fn of_format<E: de::Error>(error: ron::Error) -> E {
     match error {
-        ron::Error::InvalidValueForType { expected, found } => E::invalid_value(Unexpected::Other(&found), &&*expected),
-        ron::Error::ExpectedDifferentLength { expected, found } => E::invalid_length(found, &&*expected),
-        ron::Error::NoSuchEnumVariant { expected, found, .. } => E::unknown_variant(&found, expected),
+        ron::Error::InvalidValueForType { expected, found } => {
+            E::invalid_value(Unexpected::Other(&found), &&*expected)
+        }
+        ron::Error::ExpectedDifferentLength { expected, found } => {
+            E::invalid_length(found, &&*expected)
+        }
+        ron::Error::NoSuchEnumVariant { expected, found, .. } => {
+            E::unknown_variant(&found, expected)
+        }
         ron::Error::NoSuchStructField { expected, found, .. } => E::unknown_field(&found, expected),
         ron::Error::MissingStructField { field, .. } => E::missing_field(field),
         ron::Error::DuplicateStructField { field, .. } => E::duplicate_field(field),
@@ -124,12 +146,22 @@ impl<'de> Visitor<'de> for AnyVisitor<'_> {
 
     fn visit_enum<A: de::EnumAccess<'de>>(self, name: A) -> Result<(), A::Error> {
         let (mut name, mut rest) = (Some(name), None::<A::Variant>);
-        serve(&mut |reader| self.0.take(Parsed::Enum(reader)), &mut |ask| match (name.take(), rest.take(), ask) {
-            (Some(name), _, Ask::Next(seed)) => name.variant_seed(AnySeed(seed)).map(|((), variant)| rest = Some(variant)),
+        serve(&mut |reader| self.0.take(Parsed::Enum(reader)), &mut |ask| match (
+            name.take(),
+            rest.take(),
+            ask,
+        ) {
+            (Some(name), _, Ask::Next(seed)) => {
+                name.variant_seed(AnySeed(seed)).map(|((), variant)| rest = Some(variant))
+            }
             (_, Some(rest), Ask::Skip) => rest.unit_variant(),
             (_, Some(rest), Ask::Inner(seed)) => rest.newtype_variant_seed(AnySeed(seed)),
-            (_, Some(rest), Ask::Visit(Shape::Tuple(len), take)) => rest.tuple_variant(len, AnyVisitor(take)),
-            (_, Some(rest), Ask::Visit(Shape::Struct(_, fields), take)) => rest.struct_variant(fields, AnyVisitor(take)),
+            (_, Some(rest), Ask::Visit(Shape::Tuple(len), take)) => {
+                rest.tuple_variant(len, AnyVisitor(take))
+            }
+            (_, Some(rest), Ask::Visit(Shape::Struct(_, fields), take)) => {
+                rest.struct_variant(fields, AnyVisitor(take))
+            }
             _ => unreachable!("an enum is asked for its name, and then for its fields"),
         })
     }

@@ -1,10 +1,11 @@
 //! Reads and writes the simulator's own types through trait objects.
 //!
-//! Without them, the reader of each struct is compiled five times, and ron's code once for each type of field. That was a quarter
-//! of the program. The crate `erased-serde` only writes here, because it turns ron's errors into text, and our messages need them.
+//! Without them, the reader of each struct is compiled five times, and ron's code once for each
+//! type of field. That was a quarter of the program. The crate `erased-serde` only writes here,
+//! because it turns ron's errors into text, and our messages need them.
 //!
-//! A `typed` side asks, and a `format` side answers. Floats, bytes, numbers of 128 bits and borrowed text cannot be read.
-//! So a user's types do not pass through here.
+//! A `typed` side asks, and a `format` side answers. Floats, bytes, numbers of 128 bits and
+//! borrowed text cannot be read. So a user's types do not pass through here.
 
 mod format;
 mod typed;
@@ -24,7 +25,9 @@ pub struct Erased<T>(pub T);
 impl<'de, T: DeserializeOwned> Deserialize<'de> for Erased<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let mut value = None;
-        format::lend(deserializer, &mut |reader| T::deserialize(reader).map(|read| value = Some(read)))?;
+        format::lend(deserializer, &mut |reader| {
+            T::deserialize(reader).map(|read| value = Some(read))
+        })?;
         Ok(Self(value.expect("a read without an error has a value")))
     }
 }
@@ -39,7 +42,8 @@ type Seed<'a> = &'a mut dyn FnMut(Reader<'_>) -> Outcome;
 enum Ask<'a> {
     /// A deserializer's value, or the fields of a variant.
     Visit(Shape, &'a mut dyn Take),
-    /// The next element, the next key, or the name of a variant. At the end, the seed is not called.
+    /// The next element, the next key, or the name of a variant. At the end, the seed is not
+    /// called.
     Next(Seed<'a>),
     /// The value behind a key, or within a variant.
     Inner(Seed<'a>),

@@ -1,4 +1,5 @@
-//! The side of the types. It is compiled once for each of them, so it is thin, and names only the visits that a shape can have.
+//! The side of the types. It is compiled once for each of them, so it is thin, and names only the
+//! visits that a shape can have.
 
 use std::fmt;
 
@@ -27,13 +28,22 @@ impl<V: de::Expected, T> Take for Visit<V, T> {
 }
 
 impl Reader<'_> {
-    fn visit<V: de::Expected, T>(self, shape: Shape, visitor: V, visit: fn(V, Parsed<'_>) -> Outcome<T>) -> Outcome<T> {
+    fn visit<V: de::Expected, T>(
+        self,
+        shape: Shape,
+        visitor: V,
+        visit: fn(V, Parsed<'_>) -> Outcome<T>,
+    ) -> Outcome<T> {
         let mut visit = Visit { visitor: Some(visitor), visit, value: None };
         self.0(Ask::Visit(shape, &mut visit))?;
         present(visit.value)
     }
 
-    fn read<'de, S: DeserializeSeed<'de>>(&mut self, ask: fn(super::Seed<'_>) -> Ask<'_>, seed: S) -> Outcome<Option<S::Value>> {
+    fn read<'de, S: DeserializeSeed<'de>>(
+        &mut self,
+        ask: fn(super::Seed<'_>) -> Ask<'_>,
+        seed: S,
+    ) -> Outcome<Option<S::Value>> {
         let (mut seed, mut value) = (Some(seed), None);
         self.0(ask(&mut |reader| {
             if let Some(seed) = seed.take() {
@@ -59,11 +69,18 @@ fn present<T>(value: Option<T>) -> Outcome<T> {
 
 /// Defines methods that ask for a shape, and pass the listed findings on to the visitor.
 macro_rules! shapes {
-    ($($method:ident($($name:ident: $type:ty),*) $shape:expr => $($found:ident $visit:ident $(($value:ident))?),+;)*) => {$(
+    (
+        $(
+            $method:ident($($name:ident: $type:ty),*) $shape:expr =>
+                $($found:ident $visit:ident $(($value:ident))?),+;
+        )*
+    ) => {$(
         fn $method<V: Visitor<'de>>(self, $($name: $type,)* visitor: V) -> Outcome<V::Value> {
             self.visit($shape, visitor, |visitor, found| match found {
                 $(Parsed::$found $(($value))? => visitor.$visit($($value)?),)+
-                _ => Err(ron::Error::invalid_type(Unexpected::Other("another kind of value"), &visitor)),
+                _ => Err(
+                    ron::Error::invalid_type(Unexpected::Other("another kind of value"), &visitor)
+                ),
             })
         }
     )*};
@@ -73,8 +90,12 @@ impl<'de> de::Deserializer<'de> for Reader<'_> {
     type Error = ron::Error;
 
     shapes! {
-        deserialize_any() Shape::Any => Bool visit_bool(it), Unsigned visit_u64(it), Signed visit_i64(it), Str visit_str(it),
-            Unit visit_unit, None visit_none, Some visit_some(it), Seq visit_seq(it), Map visit_map(it);
+        deserialize_any() Shape::Any => Bool visit_bool(it),
+        Unsigned visit_u64(it),
+        Signed visit_i64(it),
+        Str visit_str(it),
+            Unit visit_unit, None visit_none, Some visit_some(it), Seq visit_seq(it),
+            Map visit_map(it);
         deserialize_bool() Shape::Bool => Bool visit_bool(it);
         deserialize_u8() Shape::U8 => Unsigned visit_u64(it);
         deserialize_u16() Shape::U16 => Unsigned visit_u64(it);
@@ -88,11 +109,15 @@ impl<'de> de::Deserializer<'de> for Reader<'_> {
         deserialize_option() Shape::Option => None visit_none, Some visit_some(it);
         deserialize_seq() Shape::Seq => Seq visit_seq(it);
         deserialize_map() Shape::Map => Map visit_map(it);
-        deserialize_newtype_struct(name: &'static str) Shape::Newtype(name) => Newtype visit_newtype_struct(it);
+        deserialize_newtype_struct(name: &'static str) Shape::Newtype(name) =>
+            Newtype visit_newtype_struct(it);
         deserialize_tuple(len: usize) Shape::Tuple(len) => Seq visit_seq(it);
-        deserialize_tuple_struct(name: &'static str, len: usize) Shape::TupleStruct(name, len) => Seq visit_seq(it);
-        deserialize_struct(name: &'static str, fields: Names) Shape::Struct(name, fields) => Map visit_map(it);
-        deserialize_enum(name: &'static str, variants: Names) Shape::Enum(name, variants) => Enum visit_enum(it);
+        deserialize_tuple_struct(name: &'static str, len: usize) Shape::TupleStruct(name, len) =>
+            Seq visit_seq(it);
+        deserialize_struct(name: &'static str, fields: Names) Shape::Struct(name, fields) =>
+            Map visit_map(it);
+        deserialize_enum(name: &'static str, variants: Names) Shape::Enum(name, variants) =>
+            Enum visit_enum(it);
     }
 
     fn deserialize_ignored_any<V: Visitor<'de>>(self, visitor: V) -> Outcome<V::Value> {

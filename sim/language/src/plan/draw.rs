@@ -1,7 +1,8 @@
 //! Draws a plan from a scenario and a seed.
 //!
-//! Each setting, fault and client has a random stream of its own, keyed by its name or content and not by its place.
-//! Removing one therefore leaves the draws of all others unchanged. Read next: `workload.rs`, the clients' part.
+//! Each setting, fault and client has a random stream of its own, keyed by its name or content and
+//! not by its place. Removing one therefore leaves the draws of all others unchanged. Read next:
+//! `workload.rs`, the clients' part.
 
 use std::collections::BTreeMap;
 
@@ -14,19 +15,27 @@ use crate::scenario::check::PRIORITY_MAX;
 use crate::scenario::engine::Pick;
 use crate::scenario::fault::Fields;
 use crate::scenario::range::Bound;
-use crate::scenario::{self, Cut, Event, Family, Join, MessageKind, Nanos, Range, Scenario, Target, What, Whose};
+use crate::scenario::{
+    self, Cut, Event, Family, Join, MessageKind, Nanos, Range, Scenario, Target, What, Whose,
+};
 
 impl Plan {
     /// Draws everything that a seed decides before the run.
     ///
-    /// `name` is the scenario's name, for people. The scenario must be valid; [`Scenario::parse`] returns only valid ones.
+    /// `name` is the scenario's name, for people. The scenario must be valid; [`Scenario::parse`]
+    /// returns only valid ones.
     #[must_use]
     #[inline] // For the operations of the clients.
     pub fn draw(name: &str, scenario: &Scenario, seed: u64) -> Self {
         Self::draw_with(name, scenario, seed, workload::clients)
     }
 
-    fn draw_with(name: &str, scenario: &Scenario, seed: u64, clients: fn(Sampler, &Scenario, u64) -> Vec<super::Client>) -> Self {
+    fn draw_with(
+        name: &str,
+        scenario: &Scenario,
+        seed: u64,
+        clients: fn(Sampler, &Scenario, u64) -> Vec<super::Client>,
+    ) -> Self {
         let sampler = Sampler { entropy: Entropy::new(seed), swarm: scenario.swarm };
         // The names of faults are made first, because they must not depend on the drawn choices.
         let stems = stems(&scenario.faults);
@@ -34,7 +43,10 @@ impl Plan {
         let scenario = if scenario.disk.choices.is_empty() {
             scenario
         } else {
-            settled = scenario.disk.choices.settle(scenario, |set, values| sampler.named(set).below(values));
+            settled = scenario
+                .disk
+                .choices
+                .settle(scenario, |set, values| sampler.named(set).below(values));
             &settled
         };
         let nodes = sampler.setting("nodes", scenario.nodes);
@@ -80,8 +92,13 @@ impl Sampler {
             }
         }
         let (low, high) = (range.low.to_u64(), range.high.to_u64());
-        // Whole microseconds are easier to read. They are used if both ends of the range are whole microseconds.
-        let step = if T::FINE && low.is_multiple_of(1_000) && high.is_multiple_of(1_000) { 1_000 } else { 1 };
+        // Whole microseconds are easier to read. They are used if both ends of the range are whole
+        // microseconds.
+        let step = if T::FINE && low.is_multiple_of(1_000) && high.is_multiple_of(1_000) {
+            1_000
+        } else {
+            1
+        };
         T::drawn(stream.between(low / step, high / step) * step)
     }
 
@@ -124,7 +141,8 @@ impl Pick for Sampler {
 
 /// Draws a priority for each node. The list is empty if all have the highest, as by default.
 fn priorities(sampler: Sampler, nodes: u64, priority: Range<u64>) -> Vec<u64> {
-    let drawn: Vec<u64> = (1..=nodes).map(|node| sampler.setting(&format!("priority {node}"), priority)).collect();
+    let drawn: Vec<u64> =
+        (1..=nodes).map(|node| sampler.setting(&format!("priority {node}"), priority)).collect();
     if drawn.iter().all(|priority| *priority == PRIORITY_MAX) { Vec::new() } else { drawn }
 }
 
@@ -147,10 +165,12 @@ fn disk(sampler: Sampler, of: &scenario::Disk) -> Disk {
     }
 }
 
-/// The clock of each node that has an entry or that `All` covers, in order. A node's own entry comes before `All`.
+/// The clock of each node that has an entry or that `All` covers, in order. A node's own entry
+/// comes before `All`.
 fn clocks(sampler: Sampler, nodes: u64, clocks: &[scenario::Clock]) -> Vec<Clock> {
     let entry = |who| clocks.iter().find(|clock| clock.who == who);
-    let of = |node| entry(Whose::Node(node)).or_else(|| entry(Whose::All)).map(|clock| (node, clock));
+    let of =
+        |node| entry(Whose::Node(node)).or_else(|| entry(Whose::All)).map(|clock| (node, clock));
     (1..=nodes)
         .filter_map(of)
         .map(|(node, clock)| Clock {
@@ -161,12 +181,24 @@ fn clocks(sampler: Sampler, nodes: u64, clocks: &[scenario::Clock]) -> Vec<Clock
         .collect()
 }
 
-fn faults(sampler: Sampler, scenario: &Scenario, engine: &Engine, nodes: u64, stems: Vec<String>) -> Vec<Fault> {
+fn faults(
+    sampler: Sampler,
+    scenario: &Scenario,
+    engine: &Engine,
+    nodes: u64,
+    stems: Vec<String>,
+) -> Vec<Fault> {
     let mut faults = Vec::new();
     for (fault, stem) in scenario.faults.iter().zip(stems) {
-        let general = if let What::Anything(who) = &fault.what { Some(What::general_for(who, nodes)) } else { None };
-        let mut forms = Vec::from_iter(general.as_deref().unwrap_or(std::slice::from_ref(&fault.what)));
-        let may_be_off = sampler.swarm && (fault.chance_ppm.is_some() || matches!(fault.what, What::Anything(_)));
+        let general = if let What::Anything(who) = &fault.what {
+            Some(What::general_for(who, nodes))
+        } else {
+            None
+        };
+        let mut forms =
+            Vec::from_iter(general.as_deref().unwrap_or(std::slice::from_ref(&fault.what)));
+        let may_be_off = sampler.swarm
+            && (fault.chance_ppm.is_some() || matches!(fault.what, What::Anything(_)));
         forms.retain(|what| !may_be_off || sampler.named(what.kind()).below(2) == 1);
         if matches!(fault.what, What::Anything(_)) && engine.lease_reads {
             forms.retain(|what| keeps_leases(what));
@@ -184,14 +216,16 @@ const fn keeps_leases(what: &What) -> bool {
     !matches!(what, What::Suspend(_)) && !matches!(what.family(), Family::Clock)
 }
 
-/// Names each fault by its content, so that its draws do not depend on its neighbours. Equal faults are numbered. The id
-/// of an occurrence is this name, a dot and the number of the occurrence.
+/// Names each fault by its content, so that its draws do not depend on its neighbours. Equal faults
+/// are numbered. The id of an occurrence is this name, a dot and the number of the occurrence.
 #[doc(hidden)]
 pub fn stems(faults: &[scenario::Fault]) -> Vec<String> {
     let mut counts: BTreeMap<String, u64> = BTreeMap::new();
     let stem = |fault: &scenario::Fault| {
         let mut fold = Fold::new();
-        fold.bytes(ron::to_string(fault as &dyn crate::erased::Serialize).unwrap_or_default().as_bytes());
+        fold.bytes(
+            ron::to_string(fault as &dyn crate::erased::Serialize).unwrap_or_default().as_bytes(),
+        );
         let name = format!("{}-{:04x}", fault.what.kind(), fold.value() & 0xffff);
         let count = counts.entry(name.clone()).or_default();
         *count += 1;
@@ -217,13 +251,21 @@ impl Occurrences<'_> {
     fn draw(mut self, faults: &mut Vec<Fault>) {
         match &self.fault.when {
             scenario::When::At(at) => self.timed(Range::fixed(*at), faults),
-            scenario::When::Between(low, high) => self.timed(Range { low: *low, high: *high }, faults),
+            scenario::When::Between(low, high) => {
+                self.timed(Range { low: *low, high: *high }, faults)
+            }
             scenario::When::On { event: Event::Anything, who, nth, after, plus, times } => {
                 for n in 1..=*times {
                     let (event, who) = one_of(&scenario::vocabulary::events(who), &mut self.stream);
-                    let nth = self.sampler.pick(&mut self.stream, *nth) * self.stream.between(1, event.commonness());
+                    let nth = self.sampler.pick(&mut self.stream, *nth)
+                        * self.stream.between(1, event.commonness());
                     let plus = self.sampler.pick(&mut self.stream, *plus);
-                    self.push(n, When::On { event, who, nth, after: *after, plus }, Nanos(0), faults);
+                    self.push(
+                        n,
+                        When::On { event, who, nth, after: *after, plus },
+                        Nanos(0),
+                        faults,
+                    );
                 }
             }
             scenario::When::On { event, who, nth, after, plus, times } => {
@@ -231,14 +273,21 @@ impl Occurrences<'_> {
                 for n in 1..=*times {
                     count = count.saturating_add(self.sampler.pick(&mut self.stream, *nth));
                     let plus = self.sampler.pick(&mut self.stream, *plus);
-                    let when = When::On { event: *event, who: who.clone(), nth: count, after: *after, plus };
+                    let when = When::On {
+                        event: *event,
+                        who: who.clone(),
+                        nth: count,
+                        after: *after,
+                        plus,
+                    };
                     self.push(n, when, Nanos(0), faults);
                 }
             }
             scenario::When::DiskOp { who, nth, after, executed, times } => {
                 for n in 1..=*times {
                     let nth = self.sampler.pick(&mut self.stream, *nth);
-                    let when = When::DiskOp { who: who.clone(), nth, after: *after, executed: *executed };
+                    let when =
+                        When::DiskOp { who: who.clone(), nth, after: *after, executed: *executed };
                     self.push(n, when, Nanos(0), faults);
                 }
             }
@@ -249,7 +298,8 @@ impl Occurrences<'_> {
         let mut shift = 0;
         for n in 1.. {
             let at = self.sampler.pick(&mut self.stream, first).0.saturating_add(shift);
-            // A later occurrence may begin earlier than this one if the first's range is wider than `every`.
+            // A later occurrence may begin earlier than this one if the first's range is wider than
+            // `every`.
             if at < self.safety.0 {
                 self.push(n, When::At(Nanos(at)), Nanos(at), faults);
             }
@@ -266,7 +316,9 @@ impl Occurrences<'_> {
         let ends = match (self.fault.until, self.fault.lasts) {
             _ if self.fault.permanent => Ends::Never,
             (Some(until), _) => Ends::At(until),
-            (None, Some(lasts)) => Ends::After(self.sampler.pick(&mut self.stream, lasts).min(left)),
+            (None, Some(lasts)) => {
+                Ends::After(self.sampler.pick(&mut self.stream, lasts).min(left))
+            }
             (None, None) => Ends::WithPhase,
         };
         let mut what = self.concrete();
@@ -277,7 +329,8 @@ impl Occurrences<'_> {
                 *inner = Target::Node(1 + (n - 1) % self.nodes);
             }
         });
-        let happens = self.fault.chance_ppm.is_none_or(|chance_ppm| self.stream.chance_ppm(chance_ppm));
+        let happens =
+            self.fault.chance_ppm.is_none_or(|chance_ppm| self.stream.chance_ppm(chance_ppm));
         if happens {
             let id = format!("{}.{n}", self.stem);
             faults.push(Fault { id, when, ends, outside_atlas: self.fault.outside_atlas, what });
@@ -286,7 +339,9 @@ impl Occurrences<'_> {
 
     /// The effect with all values drawn, except those that the run draws while the fault lasts.
     fn concrete(&mut self) -> What {
-        let mut what = if let [only] = self.forms[..] { only } else { one_of(&self.forms, &mut self.stream) }.clone();
+        let mut what =
+            if let [only] = self.forms[..] { only } else { one_of(&self.forms, &mut self.stream) }
+                .clone();
         what.visit(self);
         what
     }
@@ -299,7 +354,9 @@ fn one_of<T: Clone>(values: &[T], stream: &mut Stream) -> T {
 impl Fields for Occurrences<'_> {
     fn cut(&mut self, _: Option<&'static str>, cut: &mut Cut) {
         match cut {
-            Cut::Split { size, .. } => *size = Range::fixed(self.sampler.pick(&mut self.stream, *size)),
+            Cut::Split { size, .. } => {
+                *size = Range::fixed(self.sampler.pick(&mut self.stream, *size))
+            }
             Cut::Isolate(_) | Cut::Groups(_) | Cut::OneWay { .. } => {}
         }
     }

@@ -1,4 +1,5 @@
-//! A plan as the text of a scenario, with the same settings, faults and operations. Each seed gives it other luck.
+//! A plan as the text of a scenario, with the same settings, faults and operations. Each seed gives
+//! it other luck.
 
 use std::fmt::Write as _;
 
@@ -15,11 +16,15 @@ impl Plan {
         let mut out = String::from("Scenario(\n");
         self.write_conditions(&mut out);
         // A scenario draws these settings, or derives them from others, unless it names them.
-        let (mut changes, engine) = (EngineChanges::between(&CALM_ENGINE, &self.engine), self.engine);
-        (changes.segment_bytes, changes.zero_ahead_bytes) = (Some(engine.segment_bytes), Some(engine.zero_ahead_bytes));
-        (changes.piece_bytes, changes.disk_stall) = (Some(engine.piece_bytes), Some(engine.disk_stall));
+        let (mut changes, engine) =
+            (EngineChanges::between(&CALM_ENGINE, &self.engine), self.engine);
+        (changes.segment_bytes, changes.zero_ahead_bytes) =
+            (Some(engine.segment_bytes), Some(engine.zero_ahead_bytes));
+        (changes.piece_bytes, changes.disk_stall) =
+            (Some(engine.piece_bytes), Some(engine.disk_stall));
         let priority = self.priorities.iter().min().zip(self.priorities.iter().max());
-        let priority = priority.map_or_else(String::new, |(low, high)| format!("priority: ({low}, {high}), "));
+        let priority =
+            priority.map_or_else(String::new, |(low, high)| format!("priority: ({low}, {high}), "));
         let _ = writeln!(out, "    engine: ({priority}{},", &line(&changes)[1..]);
         list(&mut out, "faults", &Vec::from_iter(self.faults.iter().cloned().map(fault)));
         let _ = writeln!(out, "    clients: [Kv(load: Script({}))],", clients_text(&self.clients));
@@ -42,9 +47,14 @@ fn fault(Fault { when, ends, outside_atlas, mut what, .. }: Fault) -> scenario::
     });
     let when = match when {
         When::At(at) => scenario::When::At(at),
-        When::On { event, who, nth, after, plus } => {
-            scenario::When::On { event, who, nth: Range::fixed(nth), after, plus: Range::fixed(plus), times: 1 }
-        }
+        When::On { event, who, nth, after, plus } => scenario::When::On {
+            event,
+            who,
+            nth: Range::fixed(nth),
+            after,
+            plus: Range::fixed(plus),
+            times: 1,
+        },
         When::DiskOp { who, nth, after, executed } => {
             scenario::When::DiskOp { who, nth: Range::fixed(nth), after, executed, times: 1 }
         }
@@ -54,5 +64,14 @@ fn fault(Fault { when, ends, outside_atlas, mut what, .. }: Fault) -> scenario::
         Ends::After(span) => (None, Some(Range::fixed(span))),
         Ends::WithPhase | Ends::Never => (None, None),
     };
-    scenario::Fault { when, every: None, until, lasts, permanent: ends == Ends::Never, chance_ppm: None, outside_atlas, what }
+    scenario::Fault {
+        when,
+        every: None,
+        until,
+        lasts,
+        permanent: ends == Ends::Never,
+        chance_ppm: None,
+        outside_atlas,
+        what,
+    }
 }

@@ -1,9 +1,9 @@
 //! A plan: everything that a scenario and a seed decide before a run.
 //!
-//! A run follows its plan, and a recorded seed contains it. A plan can be edited: removing a fault or an operation leaves
-//! all others unchanged, because each owner drew from its own stream.
-//! Not here: the fates of messages and disk operations (drawn during the run), and targets (resolved when a fault
-//! begins). Read next: [`draw`], then `text`.
+//! A run follows its plan, and a recorded seed contains it. A plan can be edited: removing a fault
+//! or an operation leaves all others unchanged, because each owner drew from its own stream.
+//! Not here: the fates of messages and disk operations (drawn during the run), and targets
+//! (resolved when a fault begins). Read next: [`draw`], then `text`.
 
 pub mod draw;
 mod export;
@@ -33,7 +33,9 @@ use crate::scenario::{Event, Expect, Mark, Nanos, Range, Target, What, Whose};
 /// use squall_sim::plan::Plan;
 /// use squall_sim::scenario::Scenario;
 ///
-/// let scenario = Scenario::parse("calm.ron", r#"Scenario(nodes: (3, 5), safety: "5s", clients: [Kv(count: 4)])"#).unwrap();
+/// let scenario = Scenario::parse(
+///     "calm.ron", r#"Scenario(nodes: (3, 5), safety: "5s", clients: [Kv(count: 4)])"#
+/// ).unwrap();
 /// let plan = Plan::draw("calm", &scenario, 7);
 /// assert_eq!(plan, Plan::draw("calm", &scenario, 7));
 /// assert_eq!(plan, Plan::from_ron("plan.ron", &plan.to_ron()).unwrap());
@@ -49,7 +51,8 @@ pub struct Plan {
     pub nodes: u64,
     /// Length of the phase in which faults happen.
     pub safety: Nanos,
-    /// The time limit for the recovery after everything was healed, in multiples of the longest election timeout.
+    /// The time limit for the recovery after everything was healed, in multiples of the longest
+    /// election timeout.
     pub settle_election_timeouts: u64,
     /// Timings and limits of the engine.
     pub engine: Engine,
@@ -103,8 +106,8 @@ pub struct Disk {
     pub write: Range<Nanos>,
     /// The duration of a sync.
     pub fsync: Range<Nanos>,
-    /// Slow operations per million; they take the time `slow` instead. Older plans lack this field and had no slow
-    /// operations.
+    /// Slow operations per million; they take the time `slow` instead. Older plans lack this field
+    /// and had no slow operations.
     #[serde(default, skip_serializing_if = "is_none")]
     pub slow_ppm: u32,
     /// The duration of a slow operation.
@@ -117,7 +120,8 @@ const fn is_none(ppm: &u32) -> bool {
     *ppm == 0
 }
 
-/// The default for recorded plans without this field. It never changes, even if scenarios get another default.
+/// The default for recorded plans without this field. It never changes, even if scenarios get
+/// another default.
 const fn slow() -> Range<Nanos> {
     Range { low: Nanos::ms(10), high: Nanos::ms(100) }
 }
@@ -153,7 +157,8 @@ impl Clock {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Fault {
-    /// The name of this occurrence. The draws at its beginning depend on the name and not on the place in the list.
+    /// The name of this occurrence. The draws at its beginning depend on the name and not on the
+    /// place in the list.
     pub id: String,
     /// When it begins.
     pub when: When,
@@ -163,7 +168,8 @@ pub struct Fault {
     /// True if the fault may cause damage that no cluster survives.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub outside_atlas: bool,
-    /// The effect. Its ranges are already drawn, except those from which each message, sync or turn of a flapping link draws.
+    /// The effect. Its ranges are already drawn, except those from which each message, sync or turn
+    /// of a flapping link draws.
     pub what: What,
 }
 
@@ -207,7 +213,8 @@ pub enum When {
         /// Operations before this time of the safety phase do not count.
         #[serde(default)]
         after: Nanos,
-        /// True if the operation is still executed when the fault ends the process; drawn if absent.
+        /// True if the operation is still executed when the fault ends the process; drawn if
+        /// absent.
         #[serde(default, skip_serializing_if = "Option::is_none", with = "given")]
         executed: Option<bool>,
     },
@@ -224,7 +231,8 @@ pub enum Ends {
     After(Nanos),
     /// At this time of the safety phase. A fault that would begin later never begins.
     At(Nanos),
-    /// Never. The fault stays when everything else is healed, except inside the healthy quorum, which is healed completely.
+    /// Never. The fault stays when everything else is healed, except inside the healthy quorum,
+    /// which is healed completely.
     Never,
 }
 
@@ -238,7 +246,8 @@ pub struct Client {
     pub pace: Pace,
     /// The time that it waits for an answer before it tries again.
     pub timeout: Nanos,
-    /// The number of retries with the same id. After them the client gives up, and the outcome is unknown.
+    /// The number of retries with the same id. After them the client gives up, and the outcome is
+    /// unknown.
     pub retries: u64,
     /// The operations in order. The client stops early if the phase ends.
     pub operations: Vec<Operation>,
@@ -250,9 +259,11 @@ pub struct Client {
 pub enum Pace {
     /// The outcome of the previous operation (closed loop).
     AfterOutcome,
-    /// The due time of the previous operation (a fixed rate). An operation that is due during another one follows it at once.
+    /// The due time of the previous operation (a fixed rate). An operation that is due during
+    /// another one follows it at once.
     AfterDue,
-    /// The outcome of an earlier operation. Up to this many operations are in flight at a time, all in one session.
+    /// The outcome of an earlier operation. Up to this many operations are in flight at a time, all
+    /// in one session.
     Window(u64),
 }
 

@@ -1,7 +1,8 @@
-//! The short text of a plan, as records of format 2 have it. It names only what differs from calm conditions.
+//! The short text of a plan, as records of format 2 have it. It names only what differs from calm
+//! conditions.
 //!
-//! The calm conditions are a part of the format. They never change, even if scenarios get other defaults. Not here: the text with
-//! all fields ([`super::text`]).
+//! The calm conditions are a part of the format. They never change, even if scenarios get other
+//! defaults. Not here: the text with all fields ([`super::text`]).
 
 use std::fmt::Write as _;
 use std::sync::LazyLock;
@@ -51,14 +52,21 @@ pub const TIMEOUT: Nanos = Nanos::ms(400);
 pub const RETRIES: u64 = 20;
 const SETTLE_ELECTION_TIMEOUTS: u64 = 40;
 
-/// Defines the difference between two values of a struct. It has the fields that differ, and may have one nested difference.
+/// Defines the difference between two values of a struct. It has the fields that differ, and may
+/// have one nested difference.
 macro_rules! changes {
-    ($changes:ident of $whole:ty { $($name:ident: $type:ty,)* } $(and $part:ident: $of_part:ty)?) => {
+    (
+        $changes:ident of $whole:ty { $($name:ident: $type:ty,)* } $(and $part:ident: $of_part:ty)?
+    ) => {
         #[derive(Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
         #[serde(deny_unknown_fields, default)]
         #[doc(hidden)]
         pub struct $changes {
-            $(#[serde(skip_serializing_if = "Option::is_none", with = "given")] pub $name: Option<$type>,)*
+            $(
+                #[
+                    serde(skip_serializing_if = "Option::is_none", with = "given")
+                ] pub $name: Option<$type>,
+            )*
             $(#[serde(skip_serializing_if = "crate::plan::short::is_default")] $part: $of_part,)?
         }
 
@@ -79,7 +87,11 @@ macro_rules! changes {
             /// Splits it into changes of one field each.
             pub fn each(&self) -> Vec<Self> {
                 let mut each = vec![$(Self { $name: self.$name, ..Self::default() },)*];
-                $(each.extend(self.$part.each().into_iter().map(|$part| Self { $part, ..Self::default() }));)?
+                $(
+                    each.extend(
+                        self.$part.each().into_iter().map(|$part| Self { $part, ..Self::default() })
+                    );
+                )?
                 each.retain(|change| *change != Self::default());
                 each
             }
@@ -89,10 +101,18 @@ macro_rules! changes {
 pub(crate) use changes;
 
 changes!(NetworkChanges of Network {
-    latency: Range<Nanos>, loss_ppm: u32, duplicate_ppm: u32, reorder_ppm: u32, reorder_delay: Range<Nanos>,
+    latency: Range<Nanos>,
+    loss_ppm: u32,
+    duplicate_ppm: u32,
+    reorder_ppm: u32,
+    reorder_delay: Range<Nanos>,
 });
 
-changes!(DiskChanges of Disk { write: Range<Nanos>, fsync: Range<Nanos>, slow_ppm: u32, slow: Range<Nanos>, });
+changes!(
+    DiskChanges of Disk {
+        write: Range<Nanos>, fsync: Range<Nanos>, slow_ppm: u32, slow: Range<Nanos>,
+    }
+);
 
 pub(crate) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
@@ -133,7 +153,8 @@ pub struct ShortPlan {
     expect: Expect,
 }
 
-/// More clients, which the seed draws as it does for a scenario. One line stands for thousands of operations.
+/// More clients, which the seed draws as it does for a scenario. One line stands for thousands of
+/// operations.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Drawn {
@@ -150,7 +171,9 @@ impl ShortPlan {
             seed: self.seed,
             nodes: self.nodes,
             safety: self.safety,
-            settle_election_timeouts: self.settle_election_timeouts.unwrap_or(SETTLE_ELECTION_TIMEOUTS),
+            settle_election_timeouts: self
+                .settle_election_timeouts
+                .unwrap_or(SETTLE_ELECTION_TIMEOUTS),
             engine: self.engine.applied_to(*CALM_ENGINE),
             priorities: self.priorities,
             network: self.network.applied_to(CALM_NETWORK),
@@ -197,7 +220,11 @@ impl Plan {
         unless_default(&mut out, "engine", &EngineChanges::between(&CALM_ENGINE, &self.engine));
         unless_default(&mut out, "priorities", &self.priorities);
         if !self.faults.is_empty() {
-            let _ = writeln!(out, "    faults: [\n{}    ],", String::from_iter(self.faults.iter().map(fault_line)));
+            let _ = writeln!(
+                out,
+                "    faults: [\n{}    ],",
+                String::from_iter(self.faults.iter().map(fault_line))
+            );
         }
         let _ = writeln!(out, "    clients: {},", clients_text(&self.clients));
         unless_default(&mut out, "sometimes", &self.sometimes);
@@ -227,9 +254,15 @@ pub fn unless_default<T: Default + PartialEq + Serialize>(out: &mut String, name
 }
 
 fn fault_line(Fault { id, when, ends, outside_atlas, what }: &Fault) -> String {
-    let ends = if *ends == Ends::WithPhase { String::new() } else { format!(" ends: {},", line(ends)) };
+    let ends =
+        if *ends == Ends::WithPhase { String::new() } else { format!(" ends: {},", line(ends)) };
     let outside = if *outside_atlas { " outside_atlas: true," } else { "" };
-    format!("        (id: {}, when: {},{ends}{outside} what: {}),\n", line(id), line(when), line(what))
+    format!(
+        "        (id: {}, when: {},{ends}{outside} what: {}),\n",
+        line(id),
+        line(when),
+        line(what)
+    )
 }
 
 /// A list of clients, with a line for each operation.
@@ -239,7 +272,11 @@ pub(crate) fn clients_text(clients: &[Client]) -> String {
         let (mut lines, mut due) = (String::new(), Nanos(0));
         for operation in &client.operations {
             due.0 = due.0.saturating_add(operation.think.0);
-            let (name, time) = if client.pace == Pace::AfterDue { ("at", due) } else { ("think", operation.think) };
+            let (name, time) = if client.pace == Pace::AfterDue {
+                ("at", due)
+            } else {
+                ("think", operation.think)
+            };
             operation_line(&mut lines, name, time, operation);
         }
         let client = ShortClient::of(&Client { operations: Vec::new(), ..*client });
@@ -249,7 +286,8 @@ pub(crate) fn clients_text(clients: &[Client]) -> String {
     out + "    ]"
 }
 
-/// A client without a `pace` begins each operation `at` a time of the run, or as soon as the one before has ended.
+/// A client without a `pace` begins each operation `at` a time of the run, or as soon as the one
+/// before has ended.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename = "Client")]
 struct ShortClient {
@@ -281,7 +319,13 @@ impl ShortClient {
         let (pace, mut due_ns) = (Some(client.pace).filter(|pace| *pace != Pace::AfterDue), 0_u64);
         let short = |Operation { think, key, op, late_duplicate }| {
             due_ns = due_ns.saturating_add(think.0);
-            ShortOperation { at: pace.is_none().then_some(Nanos(due_ns)), think: pace.map(|_| think), key, op, late_duplicate }
+            ShortOperation {
+                at: pace.is_none().then_some(Nanos(due_ns)),
+                think: pace.map(|_| think),
+                key,
+                op,
+                late_duplicate,
+            }
         };
         Self {
             id: client.id,
@@ -292,7 +336,8 @@ impl ShortClient {
         }
     }
 
-    /// The client. Operations with times may stand in any order. `None` if one lacks its time, or has the wrong kind of time.
+    /// The client. Operations with times may stand in any order. `None` if one lacks its time, or
+    /// has the wrong kind of time.
     fn into_client(mut self) -> Option<Client> {
         self.operations.sort_by_key(|operation| operation.at);
         let mut due_ns = 0;
@@ -316,8 +361,13 @@ impl ShortClient {
 
 pub(crate) fn read_clients<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<Client>, D::Error> {
     let long = |client: ShortClient| {
-        let expected = format!("`at` in each operation of client {}, or else a `pace` and `think` in each", client.id);
-        client.into_client().ok_or_else(|| D::Error::invalid_value(serde::de::Unexpected::Seq, &&*expected))
+        let expected = format!(
+            "`at` in each operation of client {}, or else a `pace` and `think` in each",
+            client.id
+        );
+        client
+            .into_client()
+            .ok_or_else(|| D::Error::invalid_value(serde::de::Unexpected::Seq, &&*expected))
     };
     Vec::deserialize(from)?.into_iter().map(long).collect()
 }

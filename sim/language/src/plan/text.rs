@@ -54,10 +54,11 @@ impl Plan {
         Ok(plan)
     }
 
-    /// A hash of the canonical text, by which an edited plan is recognised. Comments and layout do not count.
+    /// A hash of the canonical text, by which an edited plan is recognised. Comments and layout do
+    /// not count.
     ///
-    /// A later release may write more fields for the same plan. Hashes in files are therefore compared with the text of
-    /// the file.
+    /// A later release may write more fields for the same plan. Hashes in files are therefore
+    /// compared with the text of the file.
     #[must_use]
     pub fn content_hash(&self) -> u64 {
         written::by_blocks(self.to_ron().as_bytes())
@@ -67,13 +68,23 @@ impl Plan {
     fn unusual(&self) -> String {
         let mut words = self.engine.changed_with_values();
         if !self.priorities.is_empty() {
-            words.push(format!("priorities {}", Vec::from_iter(self.priorities.iter().map(ToString::to_string)).join(" ")));
+            words.push(format!(
+                "priorities {}",
+                Vec::from_iter(self.priorities.iter().map(ToString::to_string)).join(" ")
+            ));
         }
         let (Self { network, disk, .. }, usual) = (self, crate::scenario::Disk::default());
-        words.extend((network.reorder_ppm > 0).then(|| format!("reorder_delay {}", network.reorder_delay)));
+        words.extend(
+            (network.reorder_ppm > 0).then(|| format!("reorder_delay {}", network.reorder_delay)),
+        );
         words.extend((disk.write != usual.write).then(|| format!("write {}", disk.write)));
-        words.extend((disk.slow_ppm > 0).then(|| format!("slow operations {} ppm of {}", disk.slow_ppm, disk.slow)));
-        let clock = |clock: &super::Clock| Some(format!("clock {} +{} at {} ppm", clock.node()?, clock.offset, clock.rate_ppm));
+        words.extend(
+            (disk.slow_ppm > 0)
+                .then(|| format!("slow operations {} ppm of {}", disk.slow_ppm, disk.slow)),
+        );
+        let clock = |clock: &super::Clock| {
+            Some(format!("clock {} +{} at {} ppm", clock.node()?, clock.offset, clock.rate_ppm))
+        };
         words.extend(self.clocks.iter().filter_map(clock));
         if words.is_empty() { String::new() } else { format!("{}; ", words.join(", ")) }
     }
@@ -93,7 +104,8 @@ impl Plan {
         let unusual = self.unusual();
         let Self { nodes, safety, network, disk, clients, .. } = self;
         format!(
-            "{}, {safety}, {}; latency {}, loss {} ppm, duplicates {} ppm, reordered {} ppm, fsync {}; {unusual}faults: {faults}",
+            "{}, {safety}, {}; latency {}, loss {} ppm, duplicates {} ppm, reordered {} ppm, fsync \
+             {}; {unusual}faults: {faults}",
             counted(*nodes, "node"),
             counted(clients.len(), "client"),
             network.latency,
@@ -133,7 +145,10 @@ pub fn list<T: Serialize>(out: &mut String, name: &str, values: &[T]) {
 fn client(out: &mut String, client: &Client) {
     let Client { id, pace, timeout, retries, operations } = client;
     let (pace, timeout) = (line(pace), line(timeout));
-    let _ = writeln!(out, "        (id: {id}, pace: {pace}, timeout: {timeout}, retries: {retries}, operations: [");
+    let _ = writeln!(
+        out,
+        "        (id: {id}, pace: {pace}, timeout: {timeout}, retries: {retries}, operations: ["
+    );
     for operation in operations {
         operation_line(out, "think", operation.think, operation);
     }
@@ -146,7 +161,8 @@ pub fn effect(what: &What) -> String {
     line(what)
 }
 
-/// Writes an operation as [`line()`] would, with this time. A plan has thousands, and the serializer is not optimised here.
+/// Writes an operation as [`line()`] would, with this time. A plan has thousands, and the
+/// serializer is not optimised here.
 pub(super) fn operation_line(
     out: &mut String,
     name: &str,
@@ -154,7 +170,8 @@ pub(super) fn operation_line(
     Operation { think: _, key, op, late_duplicate }: &Operation,
 ) {
     let quoted = |value: &Value| {
-        let is_plain = value.tag().bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'));
+        let is_plain =
+            value.tag().bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'));
         if is_plain { format!("\"{value}\"") } else { line(value) }
     };
     let _ = write!(out, "            ({name}: \"{time}\", key: {key}, op: ");
@@ -163,7 +180,9 @@ pub(super) fn operation_line(
         Op::Delete => write!(out, "Delete"),
         Op::Put(value) => write!(out, "Put({})", quoted(value)),
         Op::Append(value) => write!(out, "Append({})", quoted(value)),
-        Op::Cas { expected: Expected::LastSeen, new } => write!(out, "Cas(expected: LastSeen, new: {})", quoted(new)),
+        Op::Cas { expected: Expected::LastSeen, new } => {
+            write!(out, "Cas(expected: LastSeen, new: {})", quoted(new))
+        }
         Op::Cas { .. } => out.write_str(&line(op)),
     };
     if let Some(late) = late_duplicate {
@@ -178,13 +197,20 @@ mod tests {
 
     #[test]
     fn an_operation_is_written_as_the_serializer_writes_it() {
-        for value in [("c1-2", 0), ("c1-2", 9), ("", 0), ("Say(\"a+b\\'\n\")", 0)].map(|(tag, bytes)| Value::sized(tag, bytes)) {
+        for value in [("c1-2", 0), ("c1-2", 9), ("", 0), ("Say(\"a+b\\'\n\")", 0)]
+            .map(|(tag, bytes)| Value::sized(tag, bytes))
+        {
             let expected = [Expected::LastSeen, Expected::Absent, Expected::Value(value.clone())];
             let swaps = expected.map(|expected| Op::Cas { expected, new: value.clone() });
-            for op in [Op::Get, Op::Delete, Op::Put(value.clone()), Op::Append(value)].into_iter().chain(swaps) {
+            for op in [Op::Get, Op::Delete, Op::Put(value.clone()), Op::Append(value)]
+                .into_iter()
+                .chain(swaps)
+            {
                 for late_duplicate in [None, Some(Nanos::ms(3))] {
-                    let (operation, mut out) =
-                        (Operation { think: Nanos(1_500), key: 7, op: op.clone(), late_duplicate }, String::new());
+                    let (operation, mut out) = (
+                        Operation { think: Nanos(1_500), key: 7, op: op.clone(), late_duplicate },
+                        String::new(),
+                    );
                     operation_line(&mut out, "think", operation.think, &operation);
                     assert_eq!(out, format!("            {},\n", line(&operation)));
                 }

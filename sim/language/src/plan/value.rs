@@ -10,7 +10,8 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 /// The largest padding that a plan may ask for.
 pub const PADDING_MAX: u64 = 16 << 20;
 
-/// A value: its tag, followed by as many dots as its padding says. Written `"c2-17"` or, padded, `"c2-17+11"`.
+/// A value: its tag, followed by as many dots as its padding says. Written `"c2-17"` or, padded,
+/// `"c2-17+11"`.
 ///
 /// ```
 /// # use squall_language as squall_sim;
@@ -27,7 +28,8 @@ pub struct Value {
 }
 
 impl Value {
-    /// A value of this size, or of the tag's length if that is longer. A unique value is more important than an exact size.
+    /// A value of this size, or of the tag's length if that is longer. A unique value is more
+    /// important than an exact size.
     #[must_use]
     pub fn sized(tag: impl Into<String>, bytes: u64) -> Self {
         let tag = tag.into();
@@ -104,7 +106,11 @@ impl Visitor<'_> for ValueVisitor {
     type Value = Value;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "a value such as \"c2-17\", or \"c2-17+11\" with 11 bytes of padding (at most {PADDING_MAX})")
+        write!(
+            f,
+            "a value such as \"c2-17\", or \"c2-17+11\" with 11 bytes of padding (at most \
+             {PADDING_MAX})"
+        )
     }
 
     fn visit_str<E: de::Error>(self, text: &str) -> Result<Value, E> {

@@ -1,7 +1,8 @@
 //! Draws the operations of clients.
 //!
-//! Each client has a stream of its own, so that adding or removing a client changes nothing for the others.
-//! A run has thousands of operations. So their functions are `#[inline]`, and the optimised caller compiles them.
+//! Each client has a stream of its own, so that adding or removing a client changes nothing for the
+//! others. A run has thousands of operations. So their functions are `#[inline]`, and the optimised
+//! caller compiles them.
 //! Not here: the clients' reactions to answers, which belong to the run.
 
 use super::draw::Sampler;
@@ -10,11 +11,16 @@ use crate::entropy::{Owner, Stream};
 use crate::scenario::validate::{CLIENT_OPERATIONS_MAX, OPERATION_NS_MIN};
 use crate::scenario::{Kv, Load, Mix, Nanos, Range, Scenario};
 
-/// Clients of one group are numbered within their own hundred, so that groups do not shift each other.
+/// Clients of one group are numbered within their own hundred, so that groups do not shift each
+/// other.
 const GROUP_NUMBERS: u64 = 100;
 
 #[inline]
-pub(super) fn clients(sampler: Sampler, scenario: &Scenario, command_bytes_max: u64) -> Vec<Client> {
+pub(super) fn clients(
+    sampler: Sampler,
+    scenario: &Scenario,
+    command_bytes_max: u64,
+) -> Vec<Client> {
     if let Some(script) = scenario.script() {
         return script.to_vec();
     }
@@ -49,10 +55,13 @@ impl Group {
         let name = |field: &str| format!("clients {first} {field}");
         let (pace, think) = match group.load {
             Load::Closed { think } => (Pace::AfterOutcome, sampler.spread(&name("think"), think)),
-            Load::Rate { per_second } => (Pace::AfterDue, gaps(sampler.setting(&name("rate"), per_second))),
-            Load::Window { size, think } => {
-                (Pace::Window(sampler.setting(&name("window"), size)), sampler.spread(&name("think"), think))
+            Load::Rate { per_second } => {
+                (Pace::AfterDue, gaps(sampler.setting(&name("rate"), per_second)))
             }
+            Load::Window { size, think } => (
+                Pace::Window(sampler.setting(&name("window"), size)),
+                sampler.spread(&name("think"), think),
+            ),
             Load::Script(_) => unreachable!("a script is not drawn"),
         };
         Self {
@@ -66,15 +75,18 @@ impl Group {
             overlong_bytes: command_bytes_max + 1,
             timeout: sampler.setting(&name("timeout"), group.timeout),
             retries: group.retries,
-            late_duplicates_ppm: sampler.setting(&name("late_duplicates"), group.late_duplicates_ppm),
-            late_duplicate_delay: sampler.spread(&name("late_duplicate_delay"), group.late_duplicate_delay),
+            late_duplicates_ppm: sampler
+                .setting(&name("late_duplicates"), group.late_duplicates_ppm),
+            late_duplicate_delay: sampler
+                .spread(&name("late_duplicate_delay"), group.late_duplicate_delay),
         }
     }
 
     #[inline]
     fn client(&self, sampler: Sampler, id: u64, safety: Nanos) -> Client {
         let mut stream = sampler.entropy.stream(Owner::Client, id);
-        let (pace, at_a_time) = (self.pace, if let Pace::Window(size) = self.pace { size } else { 1 });
+        let (pace, at_a_time) =
+            (self.pace, if let Pace::Window(size) = self.pace { size } else { 1 });
         let enough_ns = safety.0.saturating_mul(at_a_time);
         let mut operations = Vec::new();
         let mut elapsed = 0_u64;
@@ -98,7 +110,10 @@ impl Group {
                 return Value::sized("", 0);
             }
             let is_overlong = self.overlong_ppm > 0 && stream.chance_ppm(self.overlong_ppm);
-            Value::sized(tag(id, n), if is_overlong { self.overlong_bytes } else { even.pick(stream, self.value_bytes) })
+            Value::sized(
+                tag(id, n),
+                if is_overlong { self.overlong_bytes } else { even.pick(stream, self.value_bytes) },
+            )
         };
         let op = match weighted(stream, &self.mix) {
             0 => Op::Get,
@@ -113,7 +128,8 @@ impl Group {
     }
 }
 
-/// A tag that is unique among all clients' values. Concatenated by hand, because formatting took 1 % of a run.
+/// A tag that is unique among all clients' values. Concatenated by hand, because formatting took 1
+/// % of a run.
 #[inline]
 fn tag(id: u64, n: u64) -> String {
     ["c", &id.to_string(), "-", &n.to_string()].concat()
@@ -125,7 +141,8 @@ fn gaps(per_second: u64) -> Range<Nanos> {
     Range { low: Nanos(0), high: Nanos::us(2 * mean_us) }
 }
 
-/// Draws the expected value of a compare-and-set. Most hold if no other client wrote in between; some never hold.
+/// Draws the expected value of a compare-and-set. Most hold if no other client wrote in between;
+/// some never hold.
 #[inline]
 fn expected(stream: &mut Stream, id: u64, n: u64) -> Expected {
     match stream.below(8) {
@@ -155,7 +172,12 @@ fn swarm_mix(sampler: Sampler, name: &str, mix: Mix) -> Mix {
     }
     let mut stream = sampler.named(name);
     let mut keep = |weight| if stream.below(4) == 0 { 0 } else { weight };
-    let thinned =
-        Mix { get: mix.get, put: keep(mix.put), append: keep(mix.append), cas: keep(mix.cas), delete: keep(mix.delete) };
+    let thinned = Mix {
+        get: mix.get,
+        put: keep(mix.put),
+        append: keep(mix.append),
+        cas: keep(mix.cas),
+        delete: keep(mix.delete),
+    };
     if thinned.total() == mix.get { mix } else { thinned }
 }

@@ -1,8 +1,9 @@
 //! Checks that a plan in a file is the recorded one, for files of any release.
 //!
-//! A record holds the hash of its plan's canonical text at the time of recording. Later releases add fields, so the
-//! canonical text of the same plan is longer today. The hash is therefore computed from the tokens in the file, laid out
-//! as [`Plan::to_ron`](super::Plan::to_ron) does it. Comments, layout and later fields make no difference.
+//! A record holds the hash of its plan's canonical text at the time of recording. Later releases
+//! add fields, so the canonical text of the same plan is longer today. The hash is therefore
+//! computed from the tokens in the file, laid out as [`Plan::to_ron`](super::Plan::to_ron) does it.
+//! Comments, layout and later fields make no difference.
 
 use squall_raft::hash_encoding::Sink as _;
 
@@ -43,7 +44,9 @@ fn by_words(text: &[u8]) -> u64 {
 #[doc(hidden)]
 pub fn canonical(tokens: &[(Kind, &str)]) -> String {
     let is_close = |at: usize| matches!(tokens.get(at), Some((Kind::Punct(')' | ']' | '}'), _)));
-    let is_list = |at: usize| at == 0 || at > 1 && tokens[at - 1].1 == ":" && LISTS.contains(&tokens[at - 2].1);
+    let is_list = |at: usize| {
+        at == 0 || at > 1 && tokens[at - 1].1 == ":" && LISTS.contains(&tokens[at - 2].1)
+    };
     let mut out = String::new();
     // One flag per open bracket: true if its entries have lines of their own.
     let mut open: Vec<bool> = Vec::new();
@@ -93,11 +96,16 @@ mod tests {
 
     #[test]
     fn comments_and_layout_do_not_count_and_every_value_does() {
-        let plan = "(\n    seed: 7,\n    engine: (heartbeat: \"50ms\", limits: (a: 1)),\n    clients: [\n    ],\n)\n";
+        let plan = "(\n    seed: 7,\n    engine: (heartbeat: \"50ms\", limits: (a: 1)),\n    \
+                    clients: [\n    ],\n)\n";
         let says = |text: &str| has_hash(&Text::new(text), &Path::new(), hash_of(plan));
         assert!(says(plan));
-        assert!(says("(seed:7,/* mine */engine:(heartbeat:\"50ms\",limits:(a:1,),),clients:[]) // so"));
-        for (from, to) in [("7", "8"), ("50ms", "50 ms"), ("a: 1", "b: 1"), ("limits", "limit"), ("seed: 7,", "")] {
+        assert!(says(
+            "(seed:7,/* mine */engine:(heartbeat:\"50ms\",limits:(a:1,),),clients:[]) // so"
+        ));
+        for (from, to) in
+            [("7", "8"), ("50ms", "50 ms"), ("a: 1", "b: 1"), ("limits", "limit"), ("seed: 7,", "")]
+        {
             assert!(!says(&plan.replace(from, to)), "{from} -> {to}");
         }
     }

@@ -1,7 +1,8 @@
 //! Capabilities of arenas: the faults and the weather that they can produce.
 //!
-//! Not every arena has all capabilities. For example, a stream cannot lose a single message. Each fault names the capabilities
-//! that it uses, and each mark those that it depends on. Not here: the capabilities of each arena (`ArenaKind`).
+//! Not every arena has all capabilities. For example, a stream cannot lose a single message. Each
+//! fault names the capabilities that it uses, and each mark those that it depends on. Not here: the
+//! capabilities of each arena (`ArenaKind`).
 
 use std::collections::BTreeSet;
 
@@ -21,7 +22,8 @@ macro_rules! capabilities {
             /// All capabilities.
             pub const ALL: [Self; [$($name),+].len()] = [$(Self::$variant,)+];
 
-            /// Its name in summaries. If a kind of fault uses only this capability, the two have the same name.
+            /// Its name in summaries. If a kind of fault uses only this capability, the two have
+            /// the same name.
             #[must_use]
             pub const fn name(self) -> &'static str {
                 match self { $(Self::$variant => $name,)+ }
@@ -83,7 +85,8 @@ impl Scenario {
         self.faults.iter().any(|fault| fault.what.is_of_deployment())
     }
 
-    /// As [`Self::asks_for`], in an arena that lacks some capabilities. Faults whose trigger is impossible there use none.
+    /// As [`Self::asks_for`], in an arena that lacks some capabilities. Faults whose trigger is
+    /// impossible there use none.
     #[must_use]
     pub fn asks_where(&self, cannot: &[Capability]) -> BTreeSet<Capability> {
         let network = &self.network;
@@ -92,10 +95,21 @@ impl Scenario {
             (network.duplicate_ppm.high > 0, Capability::Duplication),
             (network.reorder_ppm.high > 0, Capability::Reordering),
             (!self.clocks.is_empty(), Capability::ClockRate),
-            (self.faults.iter().any(|fault| matches!(fault.when, When::DiskOp { .. })), Capability::DiskOps),
+            (
+                self.faults.iter().any(|fault| matches!(fault.when, When::DiskOp { .. })),
+                Capability::DiskOps,
+            ),
         ];
-        let weather = weather.into_iter().filter_map(|(asked, capability)| asked.then_some(capability));
-        let begins = |fault: &&Fault| !matches!(fault.when, When::DiskOp { .. }) || !cannot.contains(&Capability::DiskOps);
-        self.faults.iter().filter(begins).flat_map(|fault| fault.what.asks_for()).chain(weather).collect()
+        let weather =
+            weather.into_iter().filter_map(|(asked, capability)| asked.then_some(capability));
+        let begins = |fault: &&Fault| {
+            !matches!(fault.when, When::DiskOp { .. }) || !cannot.contains(&Capability::DiskOps)
+        };
+        self.faults
+            .iter()
+            .filter(begins)
+            .flat_map(|fault| fault.what.asks_for())
+            .chain(weather)
+            .collect()
     }
 }

@@ -1,6 +1,7 @@
 //! Rules for targets, cuts, faults, timings and rates, which scenarios and plans share.
 //!
-//! Not here: rules for scenarios only ([`super::validate`]) and for plans only ([`crate::plan::validate`]).
+//! Not here: rules for scenarios only ([`super::validate`]) and for plans only
+//! ([`crate::plan::validate`]).
 
 use super::engine::{Engine, Limits};
 use super::fault::{Cut, Fields, Join, MessageKind, OpKind, Target, What};
@@ -13,15 +14,15 @@ use super::schema::Expect;
 #[doc(hidden)]
 pub const OLDER_RELEASES: usize = 6;
 
-/// The least and the most bytes of a log segment. The least holds a header, a seal and two frames. The most exceeds the writes
-/// of any run.
+/// The least and the most bytes of a log segment. The least holds a header, a seal and two frames.
+/// The most exceeds the writes of any run.
 pub const SEGMENT_BYTES: (u64, u64) = (2_048, 64 << 20);
 
 /// The most bytes that the engine zeroes at once ahead of its log.
 pub use squall_raft::config::{PIECE_BYTES_MAX, PIECE_BYTES_MIN, ZERO_AHEAD_BYTES_MAX};
 
-/// The most messages that wait for one peer, in each of the driver's lanes. It is small, so that queues fill up whenever a
-/// peer is dead.
+/// The most messages that wait for one peer, in each of the driver's lanes. It is small, so that
+/// queues fill up whenever a peer is dead.
 pub const PEER_MESSAGES_MAX: u64 = 64;
 /// The most requests that the driver hands to its node together.
 pub const BATCH_REQUESTS_MAX: u64 = 256;
@@ -33,7 +34,8 @@ pub const SAFETY_MAX: Nanos = Nanos(600_000_000_000);
 pub const RATE_PPM: (u32, u32) = (800_000, 1_200_000);
 /// The longest latency of a message or a sync, and the longest election timeout.
 pub const LATENCY_MAX: Nanos = Nanos(60_000_000_000);
-/// The greatest value of `disk_stall`. It is longer than any run, so the node never steps down for this reason.
+/// The greatest value of `disk_stall`. It is longer than any run, so the node never steps down for
+/// this reason.
 pub const DISK_STALL_MAX: Nanos = Nanos(3_600_000_000_000);
 /// The greatest offset of a clock at the start, and its longest jump.
 pub const OFFSET_MAX: Nanos = Nanos(86_400_000_000_000);
@@ -51,7 +53,13 @@ pub const SNAPSHOT_BYTES_MAX: u64 = 1 << 30;
 pub const COMMAND_OVERHEAD_BYTES: u64 = 128;
 
 /// Checks that the smaller value comes first, and that both ends are within bounds.
-pub(crate) fn range<T: Bound>(problems: &mut Problems, path: &Path, range: Range<T>, min: T, max: T) -> bool {
+pub(crate) fn range<T: Bound>(
+    problems: &mut Problems,
+    path: &Path,
+    range: Range<T>,
+    min: T,
+    max: T,
+) -> bool {
     let text = format!("from {min} to {max}");
     let ordered = problems.require(
         range.low <= range.high,
@@ -88,12 +96,24 @@ impl Cluster {
     /// Checks the effect of a fault.
     pub(crate) fn what(self, problems: &mut Problems, path: &Path, what: &What) {
         let is_open = self.drawn && matches!(what, What::Anything(_));
-        problems.require(!is_open, path, "Anything", "a certain fault: in a plan it has been drawn");
+        problems.require(
+            !is_open,
+            path,
+            "Anything",
+            "a certain fault: in a plan it has been drawn",
+        );
         what.clone().visit(&mut Checked { cluster: self, problems, path });
     }
 
     /// Checks a value that is drawn before a run.
-    fn value<T: Bound>(self, problems: &mut Problems, path: &Path, value: Range<T>, min: T, max: T) {
+    fn value<T: Bound>(
+        self,
+        problems: &mut Problems,
+        path: &Path,
+        value: Range<T>,
+        min: T,
+        max: T,
+    ) {
         if range(problems, path, value, min, max) && self.drawn {
             problems.require(
                 value.is_fixed(),
@@ -105,7 +125,12 @@ impl Cluster {
     }
 
     fn cut(self, problems: &mut Problems, path: &Path, cut: &Cut) {
-        if !problems.require(self.nodes >= 2, path, "a cut in a cluster of one node", "at least two nodes") {
+        if !problems.require(
+            self.nodes >= 2,
+            path,
+            "a cut in a cluster of one node",
+            "at least two nodes",
+        ) {
             return;
         }
         match cut {
@@ -118,7 +143,12 @@ impl Cluster {
 
     fn split(self, problems: &mut Problems, path: &Path, with: &Target, size: Range<u64>) {
         self.target(problems, &path.field("with"), with, TargetPlace::Whole);
-        problems.require(*with != Target::All, &path.field("with"), "All", "a target that leaves nodes for the other side");
+        problems.require(
+            *with != Target::All,
+            &path.field("with"),
+            "All",
+            "a target that leaves nodes for the other side",
+        );
         let field = path.field("size");
         if let Target::Each(named) = with {
             let expected = format!("at least the {} nodes of `with`", named.len());
@@ -147,14 +177,29 @@ impl Cluster {
     }
 
     fn groups(self, problems: &mut Problems, path: &Path, groups: &[Vec<u64>]) {
-        problems.require(groups.len() >= 2, path, format!("{} groups", groups.len()), "at least two groups");
+        problems.require(
+            groups.len() >= 2,
+            path,
+            format!("{} groups", groups.len()),
+            "at least two groups",
+        );
         let mut seen = Vec::new();
         for (g, group) in groups.iter().enumerate() {
-            problems.require(!group.is_empty(), &path.item(g), "an empty group", "at least one node in each group");
+            problems.require(
+                !group.is_empty(),
+                &path.item(g),
+                "an empty group",
+                "at least one node in each group",
+            );
             for (n, node) in group.iter().enumerate() {
                 let here = path.item(g).item(n);
                 self.node(problems, &here, *node);
-                problems.require(!seen.contains(node), &here, format!("node {node} twice"), "each node in one group at most");
+                problems.require(
+                    !seen.contains(node),
+                    &here,
+                    format!("node {node} twice"),
+                    "each node in one group at most",
+                );
                 seen.push(*node);
             }
         }
@@ -162,16 +207,31 @@ impl Cluster {
 
     fn node(self, problems: &mut Problems, path: &Path, node: u64) {
         let found = format!("node {node}");
-        problems.require((1..=self.nodes).contains(&node), path, found, format!("a node from 1 to {}", self.nodes));
+        problems.require(
+            (1..=self.nodes).contains(&node),
+            path,
+            found,
+            format!("a node from 1 to {}", self.nodes),
+        );
     }
 
     /// Checks both ends of directed links.
     fn ends(self, problems: &mut Problems, path: &Path, from: &Target, to: &Target) {
-        problems.require(self.nodes >= 2, path, "a link in a cluster of one node", "at least two nodes");
+        problems.require(
+            self.nodes >= 2,
+            path,
+            "a link in a cluster of one node",
+            "at least two nodes",
+        );
         self.target(problems, &path.field("from"), from, TargetPlace::End);
         self.target(problems, &path.field("to"), to, TargetPlace::End);
         let same = from == to && matches!(from, Target::Node(_) | Target::Leader | Target::Others);
-        problems.require(!same, &path.field("to"), "a link to itself", "another target than in `from`");
+        problems.require(
+            !same,
+            &path.field("to"),
+            "a link to itself",
+            "another target than in `from`",
+        );
     }
 
     /// Checks the target at which a trigger counts events.
@@ -191,46 +251,98 @@ impl Cluster {
                 );
             }
             Target::All => {
-                problems.require(place != TargetPlace::Inner, path, "Not(All)", "a target that somebody fits");
+                problems.require(
+                    place != TargetPlace::Inner,
+                    path,
+                    "Not(All)",
+                    "a target that somebody fits",
+                );
             }
             Target::Any => {
-                problems.require(place != TargetPlace::Inner, path, "Not(Any)", "a target that somebody fits");
+                problems.require(
+                    place != TargetPlace::Inner,
+                    path,
+                    "Not(Any)",
+                    "a target that somebody fits",
+                );
             }
             Target::Not(inner) => {
-                problems.require(place != TargetPlace::Inner, path, "Not in Not", "the inner target itself");
+                problems.require(
+                    place != TargetPlace::Inner,
+                    path,
+                    "Not in Not",
+                    "the inner target itself",
+                );
                 if place != TargetPlace::Inner {
                     self.target(problems, &path.item(0), inner, TargetPlace::Inner);
                 }
             }
             Target::Met => {
                 let holds = self.met && place != TargetPlace::Counted;
-                problems.require(holds, path, "Met", "a trigger that meets a node, `On` or `DiskOp`, for `Met` to mean it");
+                problems.require(
+                    holds,
+                    path,
+                    "Met",
+                    "a trigger that meets a node, `On` or `DiskOp`, for `Met` to mean it",
+                );
             }
             Target::As(name, inner) => {
                 let holds = !matches!(place, TargetPlace::Inner | TargetPlace::Counted);
                 let expected = "the inner target itself: only a node that a fault hits gets a name";
                 problems.require(holds, path, format!("As(\"{name}\", ..)"), expected);
-                problems.require(!name.is_empty(), &path.item(0), "an empty name", "a name such as \"victim\"");
-                let is_one = !inner.is_several() && !matches!(**inner, Target::Others | Target::As(..) | Target::Same(_));
-                if problems.require(is_one, &path.item(1), "a target without a single new node", "one node, such as Follower") {
+                problems.require(
+                    !name.is_empty(),
+                    &path.item(0),
+                    "an empty name",
+                    "a name such as \"victim\"",
+                );
+                let is_one = !inner.is_several()
+                    && !matches!(**inner, Target::Others | Target::As(..) | Target::Same(_));
+                if problems.require(
+                    is_one,
+                    &path.item(1),
+                    "a target without a single new node",
+                    "one node, such as Follower",
+                ) {
                     self.target(problems, &path.item(1), inner, TargetPlace::Whole);
                 }
             }
             Target::Same(name) => {
                 let expected = "another target: events are counted by role or number";
-                problems.require(place != TargetPlace::Counted, path, format!("Same(\"{name}\")"), expected);
+                problems.require(
+                    place != TargetPlace::Counted,
+                    path,
+                    format!("Same(\"{name}\")"),
+                    expected,
+                );
             }
             Target::InTurn => {
                 let expected = "another target: only a whole fault goes from node to node";
-                problems.require(place == TargetPlace::Whole || place == TargetPlace::End, path, "InTurn", expected);
-                problems.require(!self.drawn, path, "InTurn", "a node's number: in a plan it has been drawn");
+                problems.require(
+                    place == TargetPlace::Whole || place == TargetPlace::End,
+                    path,
+                    "InTurn",
+                    expected,
+                );
+                problems.require(
+                    !self.drawn,
+                    path,
+                    "InTurn",
+                    "a node's number: in a plan it has been drawn",
+                );
             }
             Target::Spare => {
                 let holds = !self.met && place != TargetPlace::Counted;
-                problems.require(holds, path, "Spare", "another target, or the trigger `At` or `Between`");
+                problems.require(
+                    holds,
+                    path,
+                    "Spare",
+                    "another target, or the trigger `At` or `Between`",
+                );
             }
             Target::With(name, _) => {
-                let expected = "the inner target itself: only the events `Sent`, `Received` and `Mark` have names";
+                let expected = "the inner target itself: only the events `Sent`, `Received` and \
+                                `Mark` have names";
                 problems.require(false, path, format!("With({name:?}, ..)"), expected);
             }
             Target::Each(items) => self.list(problems, path, items, place),
@@ -239,15 +351,27 @@ impl Cluster {
     }
 
     fn list(self, problems: &mut Problems, path: &Path, items: &[Target], place: TargetPlace) {
-        problems.require(!items.is_empty(), path, "an empty list", "targets, such as [Node(1), Node(2)]");
+        problems.require(
+            !items.is_empty(),
+            path,
+            "an empty list",
+            "targets, such as [Node(1), Node(2)]",
+        );
         for (n, item) in items.iter().enumerate() {
             let at = path.item(n);
             let is_one = !item.is_several() && *item != Target::Others;
-            if problems.require(is_one, &at, "several nodes within a list", "one node, such as Follower or Node(2)") {
+            if problems.require(
+                is_one,
+                &at,
+                "several nodes within a list",
+                "one node, such as Follower or Node(2)",
+            ) {
                 self.target(problems, &at, item, place);
             }
             // A plan may have a node twice, because `InTurn` has become its number.
-            let is_twice = !self.drawn && matches!(item, Target::Node(_) | Target::Leader) && items[..n].contains(item);
+            let is_twice = !self.drawn
+                && matches!(item, Target::Node(_) | Target::Leader)
+                && items[..n].contains(item);
             problems.require(!is_twice, &at, format!("{item:?} twice"), "each node once");
         }
     }
@@ -293,48 +417,86 @@ impl Fields for Checked<'_> {
         let at = self.path.field(name);
         if range(self.problems, &at, part, 0, MILLION) {
             let found = format!("the single value {}", part.low);
-            self.problems.require(!part.is_fixed(), &at, found, "a range such as (900_000, 1_000_000), the last tenth");
+            self.problems.require(
+                !part.is_fixed(),
+                &at,
+                found,
+                "a range such as (900_000, 1_000_000), the last tenth",
+            );
         }
     }
 
     fn kinds(&mut self, name: &'static str, kinds: &[OpKind]) {
         for (n, kind) in kinds.iter().enumerate() {
             let twice = kinds[..n].contains(kind);
-            self.problems.require(!twice, &self.path.field(name).item(n), format!("{kind:?} twice"), "each kind once");
+            self.problems.require(
+                !twice,
+                &self.path.field(name).item(n),
+                format!("{kind:?} twice"),
+                "each kind once",
+            );
         }
     }
 
     fn messages(&mut self, name: &'static str, kinds: &mut Vec<MessageKind>) {
         let at = self.path.field(name);
         for (n, kind) in kinds.iter().enumerate() {
-            self.problems.require(!kinds[..n].contains(kind), &at.item(n), format!("\"{kind}\" twice"), "each kind once");
+            self.problems.require(
+                !kinds[..n].contains(kind),
+                &at.item(n),
+                format!("\"{kind}\" twice"),
+                "each kind once",
+            );
         }
         let holds = !self.cluster.drawn || !kinds.is_empty();
-        self.problems.require(holds, &at, "no kinds", "some of them: in a plan they have been drawn");
+        self.problems.require(
+            holds,
+            &at,
+            "no kinds",
+            "some of them: in a plan they have been drawn",
+        );
     }
 
     fn ways(&mut self, name: &'static str, ways: &mut Vec<Join>) {
         let holds = !self.cluster.drawn || ways.len() <= 1;
-        self.problems.require(holds, &self.path.field(name), "several ways", "one of them: in a plan it has been drawn");
+        self.problems.require(
+            holds,
+            &self.path.field(name),
+            "several ways",
+            "one of them: in a plan it has been drawn",
+        );
     }
 
     fn order(&mut self, name: &'static str, order: &mut What) {
         let at = self.path.field(name);
-        let is_for_leaders = matches!(order, What::HandOver(_) | What::Members(_) | What::Change { .. });
+        let is_for_leaders =
+            matches!(order, What::HandOver(_) | What::Members(_) | What::Change { .. });
         let expected = "HandOver, Members or Change: other faults name their node themselves";
-        if self.problems.require(is_for_leaders, &at, format!("a fault of the kind {}", order.kind()), expected) {
+        if self.problems.require(
+            is_for_leaders,
+            &at,
+            format!("a fault of the kind {}", order.kind()),
+            expected,
+        ) {
             self.cluster.what(self.problems, &at, order);
         }
     }
 
     fn rule(&mut self, holds: bool, found: &'static str, expected: &'static str) {
-        // Such rules forbid faults without an effect. A plan may hold one, because ranges from 0 were drawn as 0.
+        // Such rules forbid faults without an effect. A plan may hold one, because ranges from 0
+        // were drawn as 0.
         self.problems.require(holds || self.cluster.drawn, self.path, found, expected);
     }
 }
 
 /// Checks the field `outside_atlas`.
-pub(crate) fn outside_atlas(problems: &mut Problems, path: &Path, outside: bool, what: &What, expect: &Expect) {
+pub(crate) fn outside_atlas(
+    problems: &mut Problems,
+    path: &Path,
+    outside: bool,
+    what: &What,
+    expect: &Expect,
+) {
     let at = path.field("outside_atlas");
     if outside {
         problems.require(
@@ -343,7 +505,8 @@ pub(crate) fn outside_atlas(problems: &mut Problems, path: &Path, outside: bool,
             format!("a fault of the kind {}", what.kind()),
             "one that the atlas suppresses",
         );
-        let expected = "an `expect` that says what comes of it, such as Violates(\"acknowledged-durable\")";
+        let expected =
+            "an `expect` that says what comes of it, such as Violates(\"acknowledged-durable\")";
         problems.require(!expect.is_pass(), &at, "true beside `expect: Pass`", expected);
     }
 }
@@ -370,31 +533,92 @@ pub(crate) fn engine(problems: &mut Problems, path: &Path, engine: &Engine) {
         range(problems, &path.field(name), switch, false, true);
     }
     range(problems, &path.field("priority"), engine.priority, 0, PRIORITY_MAX);
-    range(problems, &path.field("segment_bytes"), engine.segment_bytes, SEGMENT_BYTES.0, SEGMENT_BYTES.1);
-    range(problems, &path.field("zero_ahead_bytes"), engine.zero_ahead_bytes, 0, ZERO_AHEAD_BYTES_MAX);
+    range(
+        problems,
+        &path.field("segment_bytes"),
+        engine.segment_bytes,
+        SEGMENT_BYTES.0,
+        SEGMENT_BYTES.1,
+    );
+    range(
+        problems,
+        &path.field("zero_ahead_bytes"),
+        engine.zero_ahead_bytes,
+        0,
+        ZERO_AHEAD_BYTES_MAX,
+    );
     range(problems, &path.field("older_snapshots"), engine.older_snapshots, 0, 16);
-    range(problems, &path.field("piece_bytes"), engine.piece_bytes, PIECE_BYTES_MIN, PIECE_BYTES_MAX);
-    range(problems, &path.field("snapshot_entries"), engine.snapshot_entries, 0, SNAPSHOT_ENTRIES_MAX);
+    range(
+        problems,
+        &path.field("piece_bytes"),
+        engine.piece_bytes,
+        PIECE_BYTES_MIN,
+        PIECE_BYTES_MAX,
+    );
+    range(
+        problems,
+        &path.field("snapshot_entries"),
+        engine.snapshot_entries,
+        0,
+        SNAPSHOT_ENTRIES_MAX,
+    );
     range(problems, &path.field("snapshot_bytes"), engine.snapshot_bytes, 0, SNAPSHOT_BYTES_MAX);
-    range(problems, &path.field("trailing_entries"), engine.trailing_entries, 0, SNAPSHOT_ENTRIES_MAX);
+    range(
+        problems,
+        &path.field("trailing_entries"),
+        engine.trailing_entries,
+        0,
+        SNAPSHOT_ENTRIES_MAX,
+    );
     range(problems, &path.field("apply_time"), engine.apply_time, Nanos(0), LATENCY_MAX);
     range(problems, &path.field("session_expiry"), engine.session_expiry, Nanos(0), DISK_STALL_MAX);
-    range(problems, &path.field("peer_messages_max"), engine.peer_messages_max, 1, PEER_MESSAGES_MAX);
-    range(problems, &path.field("batch_requests_max"), engine.batch_requests_max, 1, BATCH_REQUESTS_MAX);
+    range(
+        problems,
+        &path.field("peer_messages_max"),
+        engine.peer_messages_max,
+        1,
+        PEER_MESSAGES_MAX,
+    );
+    range(
+        problems,
+        &path.field("batch_requests_max"),
+        engine.batch_requests_max,
+        1,
+        BATCH_REQUESTS_MAX,
+    );
     range(problems, &path.field("witnesses"), engine.witnesses, 0, NODES_MAX);
     range(problems, &path.field("older_nodes"), engine.older_nodes, 0, NODES_MAX);
-    range(problems, &path.field("older_release"), engine.older_release, 0, OLDER_RELEASES as u64 - 1);
-    range(problems, &path.field("refused_snapshots_ppm"), engine.refused_snapshots_ppm, 0, 1_000_000);
+    range(
+        problems,
+        &path.field("older_release"),
+        engine.older_release,
+        0,
+        OLDER_RELEASES as u64 - 1,
+    );
+    range(
+        problems,
+        &path.field("refused_snapshots_ppm"),
+        engine.refused_snapshots_ppm,
+        0,
+        1_000_000,
+    );
     range(problems, &path.field("older_again"), engine.older_again, 0, 1_000);
     limits(problems, &path.field("limits"), &engine.limits);
 }
 
 fn timing(problems: &mut Problems, path: &Path, engine: &Engine) {
-    let (election, heartbeat, stall) = (engine.election_timeout, engine.heartbeat, engine.disk_stall());
+    let (election, heartbeat, stall) =
+        (engine.election_timeout, engine.heartbeat, engine.disk_stall());
     let at = path.field("election_timeout");
     if range(problems, &at, election, Nanos::ms(1), LATENCY_MAX) {
-        let expected = "a range such as (\"150ms\", \"300ms\"): equal timeouts split votes for ever";
-        problems.require(!election.is_fixed(), &at, format!("the single value {}", election.low), expected);
+        let expected =
+            "a range such as (\"150ms\", \"300ms\"): equal timeouts split votes for ever";
+        problems.require(
+            !election.is_fixed(),
+            &at,
+            format!("the single value {}", election.low),
+            expected,
+        );
     }
     let at = path.field("heartbeat");
     if range(problems, &at, heartbeat, Nanos::ms(1), LATENCY_MAX) {
@@ -416,8 +640,18 @@ fn limits(problems: &mut Problems, path: &Path, limits: &Limits) {
         range(problems, &path.field(name), limit, least, most);
     }
     let holds = [
-        ("inflight_bytes_max", limits.inflight_bytes_max, "one full append", limits.append_bytes_max),
-        ("uncommitted_bytes_max", limits.uncommitted_bytes_max, "the largest command", limits.command_bytes_max),
+        (
+            "inflight_bytes_max",
+            limits.inflight_bytes_max,
+            "one full append",
+            limits.append_bytes_max,
+        ),
+        (
+            "uncommitted_bytes_max",
+            limits.uncommitted_bytes_max,
+            "the largest command",
+            limits.command_bytes_max,
+        ),
     ];
     for (name, limit, what, one) in holds {
         let expected = format!("at least {what}, {} bytes", one.high);

@@ -1,8 +1,9 @@
-//! Choices: sets of values from which each seed picks one, such as `OneOf(2, 4)`. They may replace any range.
+//! Choices: sets of values from which each seed picks one, such as `OneOf(2, 4)`. They may replace
+//! any range.
 //!
-//! Sets are replaced in the text, before it is parsed. While nothing is picked, the range from the least to the greatest value
-//! takes the place of a set. Rules for ranges therefore apply to sets as well. Replacements keep lines and columns, so that
-//! errors point to the right places.
+//! Sets are replaced in the text, before it is parsed. While nothing is picked, the range from the
+//! least to the greatest value takes the place of a set. Rules for ranges therefore apply to sets
+//! as well. Replacements keep lines and columns, so that errors point to the right places.
 //!
 //! Not here: the draw ([`crate::plan`]).
 
@@ -45,7 +46,8 @@ struct Set {
     options: Vec<(usize, usize)>,
 }
 
-/// Reads a scenario. Also returns the text with ranges instead of sets, in which errors are located.
+/// Reads a scenario. Also returns the text with ranges instead of sets, in which errors are
+/// located.
 pub(super) fn read(file: &str, text: &str) -> Result<(Scenario, String), ScenarioError> {
     let choices = Choices::find(file, &general::spell_out(without_bom(text)))?;
     let most = choices.sets.iter().map(|set| set.options.len()).max().unwrap_or_default();
@@ -77,8 +79,9 @@ impl Choices {
         let mut sets: Vec<Set> = Vec::new();
         for at in scanned.calls(NAME) {
             let (tokens, items) = (scanned.tokens(), scanned.items(at + 1));
-            let refuse =
-                |found: String, expected: &str| Err(ScenarioError::at(file, &scanned, tokens[at].start, found, expected));
+            let refuse = |found: String, expected: &str| {
+                Err(ScenarioError::at(file, &scanned, tokens[at].start, found, expected))
+            };
             let end = items.last().map_or(at + 1, |item| item.end);
             if sets.last().is_some_and(|set| tokens[at].start < set.end) {
                 return refuse("choices within choices".into(), "one set with all values");
@@ -89,13 +92,27 @@ impl Choices {
                     "2 to 64 values to choose from, such as OneOf(2, 4)",
                 );
             }
-            let words: Vec<&str> = tokens[at.saturating_sub(2)..end].iter().map(|token| scanned.says(*token)).collect();
+            let words: Vec<&str> = tokens[at.saturating_sub(2)..end]
+                .iter()
+                .map(|token| scanned.says(*token))
+                .collect();
             let name = words.concat();
             let equal: &mut u64 = names.entry(name.clone()).or_default();
             *equal += 1;
-            let options = items.iter().map(|item| (tokens[item.start].start, tokens[item.end - 1].end)).collect();
-            let close = tokens[end..].iter().find(|token| token.kind == Kind::Punct(')')).map_or(text.len(), |token| token.end);
-            sets.push(Set { name: format!("{name} {equal}"), start: tokens[at].start, end: close, options });
+            let options = items
+                .iter()
+                .map(|item| (tokens[item.start].start, tokens[item.end - 1].end))
+                .collect();
+            let close = tokens[end..]
+                .iter()
+                .find(|token| token.kind == Kind::Punct(')'))
+                .map_or(text.len(), |token| token.end);
+            sets.push(Set {
+                name: format!("{name} {equal}"),
+                start: tokens[at].start,
+                end: close,
+                options,
+            });
         }
         Ok(Self { text: text.to_owned(), sets, read: None })
     }
@@ -104,7 +121,8 @@ impl Choices {
     fn settled(&self, mut pick: impl FnMut(&Set) -> usize) -> String {
         self.replaced(|set| {
             let (from, to) = set.options[pick(set)];
-            let [before, picked, behind] = [&self.text[set.start..from], &self.text[from..to], &self.text[to..set.end]];
+            let [before, picked, behind] =
+                [&self.text[set.start..from], &self.text[from..to], &self.text[to..set.end]];
             [&blank(before), picked, &blank(behind)].concat()
         })
     }
@@ -114,7 +132,13 @@ impl Choices {
         let mut ranges = BTreeMap::new();
         for set in &self.sets {
             let Some(range) = self.range(set) else {
-                return Err(ScenarioError::at(file, &Text::new(&self.text), set.start, format!("`{NAME}`"), NO_RANGE));
+                return Err(ScenarioError::at(
+                    file,
+                    &Text::new(&self.text),
+                    set.start,
+                    format!("`{NAME}`"),
+                    NO_RANGE,
+                ));
             };
             ranges.insert(set.start, range);
         }
@@ -122,7 +146,9 @@ impl Choices {
             let range = &ranges[&set.start];
             let written = &self.text[set.start..set.end];
             match written.rsplit_once('\n') {
-                Some((above, last)) => [range, &*"\n".repeat(1 + above.matches('\n').count()), &blank(last)].concat(),
+                Some((above, last)) => {
+                    [range, &*"\n".repeat(1 + above.matches('\n').count()), &blank(last)].concat()
+                }
                 None => format!("{range:<width$}", width = written.chars().count()),
             }
         }))
@@ -144,14 +170,19 @@ impl Choices {
         let mut ends: Vec<(u64, &str)> = Vec::new();
         for &(from, to) in &set.options {
             let option = Text::new(&self.text[from..to]);
-            let plain: Vec<Token> =
-                option.tokens().iter().copied().filter(|token| !matches!(token.kind, Kind::Punct(_))).collect();
+            let plain: Vec<Token> = option
+                .tokens()
+                .iter()
+                .copied()
+                .filter(|token| !matches!(token.kind, Kind::Punct(_)))
+                .collect();
             for token in plain {
                 let text = &self.text[from + token.start..from + token.end];
                 ends.push((measure(token.kind, text)?, text));
             }
         }
-        let (low, high) = (ends.iter().min_by_key(|end| end.0)?, ends.iter().max_by_key(|end| end.0)?);
+        let (low, high) =
+            (ends.iter().min_by_key(|end| end.0)?, ends.iter().max_by_key(|end| end.0)?);
         Some(format!("({},{})", low.1, high.1))
     }
 
@@ -159,24 +190,39 @@ impl Choices {
     fn blame(&self, file: &str, error: ScenarioError) -> ScenarioError {
         let text = Text::new(&self.text);
         let place = |set: &&Set| text.place(set.start);
-        match self.sets.iter().find(|set| (place(set).line, place(set).column) == (error.line, error.column)) {
+        match self
+            .sets
+            .iter()
+            .find(|set| (place(set).line, place(set).column) == (error.line, error.column))
+        {
             Some(set) => ScenarioError::at(file, &text, set.start, format!("`{NAME}`"), NO_RANGE),
             None => error,
         }
     }
 
-    /// Replaces each set of a scenario by one value. `pick` receives the key of the draw and the number of values.
-    pub(crate) fn settle(&self, scenario: &Scenario, mut pick: impl FnMut(&str, u64) -> u64) -> Scenario {
+    /// Replaces each set of a scenario by one value. `pick` receives the key of the draw and the
+    /// number of values.
+    pub(crate) fn settle(
+        &self,
+        scenario: &Scenario,
+        mut pick: impl FnMut(&str, u64) -> u64,
+    ) -> Scenario {
         let mut settled = || {
-            let text = self.settled(|set| usize::try_from(pick(&set.name, set.options.len() as u64)).unwrap_or_default());
-            let (picked, read, mut now) = (lists::parse("", &text).ok()?, self.read.as_deref()?, scenario.clone());
+            let text = self.settled(|set| {
+                usize::try_from(pick(&set.name, set.options.len() as u64)).unwrap_or_default()
+            });
+            let (picked, read, mut now) =
+                (lists::parse("", &text).ok()?, self.read.as_deref()?, scenario.clone());
             now.disk.choices = Self::default();
             if now == *read {
                 return Some(picked);
             }
             // Code has changed the scenario since the file was read. Its changes are kept.
-            let [now, read, picked] = [&now, read, &picked].map(|scenario| serde_json::to_value(scenario).ok());
-            serde_json::from_value(changed(now?, &read?, &picked?)).ok().map(|Erased(scenario)| scenario)
+            let [now, read, picked] =
+                [&now, read, &picked].map(|scenario| serde_json::to_value(scenario).ok());
+            serde_json::from_value(changed(now?, &read?, &picked?))
+                .ok()
+                .map(|Erased(scenario)| scenario)
         };
         settled().expect("every value of every set was tried when the file was read")
     }
@@ -188,9 +234,9 @@ const LISTS: [&str; 4] = ["sometimes", "never", "on", "kinds"];
 /// Names that may stand in front of two plain values.
 const SPANS: [&str; 2] = ["Between", "Range"];
 
-/// Finds a range that was perhaps meant as a set: one in square brackets or after a name. ron reads `[2, 4]` and `Any(2, 4)` like
-/// `(2, 4)`, but their writer may have meant only the two values. If ron rejected the text, this applies only if it rejected
-/// a third value.
+/// Finds a range that was perhaps meant as a set: one in square brackets or after a name. ron reads
+/// `[2, 4]` and `Any(2, 4)` like `(2, 4)`, but their writer may have meant only the two values. If
+/// ron rejected the text, this applies only if it rejected a third value.
 fn misread(file: &str, text: &Text<'_>, error: Option<&ScenarioError>) -> Option<ScenarioError> {
     let is_literal = |token: &Token| match token.kind {
         Kind::Number | Kind::Text => true,
@@ -218,15 +264,18 @@ fn misread(file: &str, text: &Text<'_>, error: Option<&ScenarioError>) -> Option
         };
         if are_plain && items.len() >= 2 && error.is_none_or(third_is_blamed) {
             let (low, high) = (text.says(tokens[first.start]), text.says(tokens[last.start]));
-            let values: Vec<&str> = items.iter().map(|item| text.says(tokens[item.start])).collect();
+            let values: Vec<&str> =
+                items.iter().map(|item| text.says(tokens[item.start])).collect();
             let values = values.join(", ");
             let found = match text.punct(open) {
                 Some('[') => format!("`[{values}]`"),
                 _ if open > at => format!("`{name}({values})`"),
                 _ => format!("`({values})`"),
             };
-            let expected =
-                format!("({low}, {high}) for anything from {low} to {high}, or {NAME}({values}) for one of these values");
+            let expected = format!(
+                "({low}, {high}) for anything from {low} to {high}, or {NAME}({values}) for one of \
+                 these values"
+            );
             return Some(ScenarioError::at(file, text, tokens[at].start, found, expected));
         }
     }
@@ -250,10 +299,13 @@ fn changed(now: Value, before: &Value, after: &Value) -> Value {
             };
             now.into_iter().filter_map(each).collect()
         }
-        (Value::Array(now), Value::Array(before), Value::Array(after)) if before.len() == after.len() => {
+        (Value::Array(now), Value::Array(before), Value::Array(after))
+            if before.len() == after.len() =>
+        {
             let is_whole = now.len() == before.len();
             let each = |(at, value): (usize, Value)| {
-                let was = if is_whole { Some(at) } else { before.iter().position(|item| *item == value) };
+                let was =
+                    if is_whole { Some(at) } else { before.iter().position(|item| *item == value) };
                 if let Some(was) = was { changed(value, &before[was], &after[was]) } else { value }
             };
             Value::Array(now.into_iter().enumerate().map(each).collect())

@@ -1,7 +1,8 @@
 //! The engine's settings, with their forms in a scenario, in a plan and in the engine.
 //!
-//! Each setting is one row of a table. Limits come from the engine's own table ([`squall_raft::limit`]), and scenarios and
-//! plans share one struct for them. Not here: relations between settings (`super::check`).
+//! Each setting is one row of a table. Limits come from the engine's own table
+//! ([`squall_raft::limit`]), and scenarios and plans share one struct for them. Not here: relations
+//! between settings (`super::check`).
 
 use serde::{Deserialize, Serialize};
 use squall_raft::config::{Config, PIECE_BYTES_MAX};
@@ -55,7 +56,8 @@ macro_rules! settings {
         #[serde(deny_unknown_fields, default)]
         pub struct Engine {
             $($(#[$doc])* #[serde($($said_serde)*)] pub $name: $said,)*
-            /// The priority of each node in elections. The node with the highest one campaigns first.
+            /// The priority of each node in elections. The node with the highest one campaigns
+            /// first.
             pub priority: Range<u64>,
             /// Upper bounds.
             pub limits: Limits,
@@ -63,11 +65,15 @@ macro_rules! settings {
 
         impl Default for Engine {
             fn default() -> Self {
-                Self { $($name: $default,)* priority: Range::fixed(PRIORITY_MAX), limits: Limits::default() }
+                Self {
+                    $($name: $default,)* priority: Range::fixed(PRIORITY_MAX),
+                    limits: Limits::default()
+                }
             }
         }
 
-        /// The same settings, drawn for a cluster. Older plans lack newer settings and get the values that applied then.
+        /// The same settings, drawn for a cluster. Older plans lack newer settings and get the
+        /// values that applied then.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
         #[serde(deny_unknown_fields)]
         pub struct DrawnEngine {
@@ -79,11 +85,13 @@ macro_rules! settings {
         changes!(EngineChanges of DrawnEngine { $($name: $drawn,)* } and limits: LimitChanges);
 
         impl Engine {
-            /// Each field with the values that `Anything` gives it, as they are written in a scenario.
+            /// Each field with the values that `Anything` gives it, as they are written in a
+            /// scenario.
             pub(crate) fn general() -> Vec<(&'static str, String)> {
                 let settings = [$((stringify!($name), $general.to_owned()),)*];
                 let priority = format!("OneOf({PRIORITY_MAX}, (0, {PRIORITY_MAX}))");
-                settings.into_iter().chain([("priority", priority), ("limits", Limits::general())]).collect()
+                settings.into_iter()
+                    .chain([("priority", priority), ("limits", Limits::general())]).collect()
             }
 
             /// Draws each setting by its name.
@@ -116,23 +124,30 @@ macro_rules! settings {
             #[doc(hidden)]
             pub fn changed(&self) -> Vec<&'static str> {
                 let said = self.said();
-                let usual = Engine { election_timeout: said.election_timeout, ..Engine::default() }.disk_stall();
+                let usual = Engine {
+                    election_timeout: said.election_timeout, ..Engine::default()
+                }.disk_stall();
                 let usual = Engine { disk_stall: Some(usual), ..Engine::default() };
                 let settings = [$((stringify!($name), usual.$name.covers(&said.$name)),)*];
                 let limits = usual.limits.bounded().into_iter().zip(said.limits.bounded());
-                let limits = limits.map(|((name, usual, ..), (_, said, ..))| (name, usual.covers(&said)));
-                settings.into_iter().chain(limits).filter(|(_, is_usual)| !is_usual).map(|(name, _)| name).collect()
+                let limits =
+                    limits.map(|((name, usual, ..), (_, said, ..))| (name, usual.covers(&said)));
+                settings.into_iter()
+                    .chain(limits).filter(|(_, is_usual)| !is_usual).map(|(name, _)| name).collect()
             }
 
             /// The same settings in words, each with its value.
             pub(crate) fn changed_with_values(&self) -> Vec<String> {
-                let mut values = vec![$((stringify!($name), crate::plan::text::line(&self.$name)),)*];
+                let mut values =
+                    vec![$((stringify!($name), crate::plan::text::line(&self.$name)),)*];
                 self.limits.map(|name, limit| values.push((name, limit.to_string())));
                 let changed = self.changed();
                 let words = |(name, value): (&str, String)| match &*value {
                     "true" => name.to_owned(),
                     "false" => format!("no {name}"),
-                    _ => format!("{name} {}", value.replace(['"', '(', ')'], "").replace(", ", " to ")),
+                    _ => format!(
+                        "{name} {}", value.replace(['"', '(', ')'], "").replace(", ", " to ")
+                    ),
                 };
                 values.into_iter().filter(|(name, _)| changed.contains(name)).map(words).collect()
             }
@@ -201,10 +216,12 @@ settings! {
         set(config): config.forward_proposals = forward_proposals;
     }
 
-    /// The longest time for which a disk may have pending writes without completing any. After it, the node steps down and does
-    /// not campaign. If absent, it is five times the longest election timeout.
+    /// The longest time for which a disk may have pending writes without completing any. After it,
+    /// the node steps down and does not campaign. If absent, it is five times the longest election
+    /// timeout.
     disk_stall {
-        said: Option<Range<Nanos>> = None, [skip_serializing_if = "Option::is_none", with = "given"];
+        said: Option<Range<Nanos>> = None,
+        [skip_serializing_if = "Option::is_none", with = "given"];
         drawn: Nanos, [default = "never"];
         general: r#"("400ms", "3s")"#;
         draw(pick, engine): pick.setting("disk_stall", engine.disk_stall());
@@ -252,7 +269,8 @@ settings! {
         set(config): config.snapshots.entries = snapshot_entries;
     }
 
-    /// The payload bytes between two snapshots, if they come before `snapshot_entries`; 0 for no such limit.
+    /// The payload bytes between two snapshots, if they come before `snapshot_entries`; 0 for no
+    /// such limit.
     snapshot_bytes {
         said: Range<u64> = Range::fixed(0), [];
         drawn: u64, [default, skip_serializing_if = "is_nothing"];
@@ -279,15 +297,19 @@ settings! {
         general: "OneOf(0, (0, 2))";
         draw(pick, engine): pick.setting("older_snapshots", engine.older_snapshots);
         say(older_snapshots): Range::fixed(older_snapshots);
-        set(config): config.snapshots.retained = u32::try_from(older_snapshots).unwrap_or(u32::MAX).saturating_add(1);
+        set(config): config.snapshots.retained =
+            u32::try_from(older_snapshots).unwrap_or(u32::MAX).saturating_add(1);
     }
 
-    /// The time that a command takes. Most take the shortest, and one in 32 takes any time of the spread.
+    /// The time that a command takes. Most take the shortest, and one in 32 takes any time of the
+    /// spread.
     apply_time {
         said: Range<Nanos> = Range::fixed(Nanos(0)), [];
         drawn: Range<Nanos>, [default = "no_time", skip_serializing_if = "takes_no_time"];
         general: r#"OneOf("0s", ("0s", "100ms"), ("1ms", "4ms"))"#;
-        draw(pick, engine): Range { high: pick.spread("apply_time", engine.apply_time).high, ..engine.apply_time };
+        draw(pick, engine): Range {
+            high: pick.spread("apply_time", engine.apply_time).high, ..engine.apply_time
+        };
         say(apply_time): apply_time;
         set(config): config.apply_time_ns = (apply_time.low.0, apply_time.high.0);
     }
@@ -302,7 +324,8 @@ settings! {
         set(config): config.session_expiry_ns = session_expiry.0;
     }
 
-    /// True if clients let leaders answer reads by lease. Clocks may then differ from true time by a tenth.
+    /// True if clients let leaders answer reads by lease. Clocks may then differ from true time by
+    /// a tenth.
     lease_reads {
         said: Range<bool> = Range::fixed(false), [];
         drawn: bool, [default, skip_serializing_if = "is_off"];
@@ -312,7 +335,8 @@ settings! {
         set(config): if lease_reads { config.clock_drift_ppm = 100_000 };
     }
 
-    /// True if clients send half of their reads to any node. Followers answer them with the help of their leader.
+    /// True if clients send half of their reads to any node. Followers answer them with the help of
+    /// their leader.
     follower_reads {
         said: Range<bool> = Range::fixed(false), [];
         drawn: bool, [default, skip_serializing_if = "is_off"];
@@ -322,7 +346,8 @@ settings! {
         set(_config): { let _of_the_clients = follower_reads; };
     }
 
-    /// True if every other client uses the driver's client of the whole cluster, where there is one.
+    /// True if every other client uses the driver's client of the whole cluster, where there is
+    /// one.
     cluster_clients {
         said: Range<bool> = Range::fixed(true), [];
         drawn: bool, [default, skip_serializing_if = "is_off"];
@@ -342,7 +367,8 @@ settings! {
         set(config): config.piece_bytes = piece_bytes;
     }
 
-    /// The messages that wait for one peer, in each of the driver's two lanes. Further ones are dropped.
+    /// The messages that wait for one peer, in each of the driver's two lanes. Further ones are
+    /// dropped.
     peer_messages_max {
         said: Range<u64> = Range::fixed(PEER_MESSAGES_MAX), [];
         drawn: u64, [default = "peer_messages_max", skip_serializing_if = "are_all_peer_messages"];
@@ -355,14 +381,16 @@ settings! {
     /// The requests that the driver hands to its node together.
     batch_requests_max {
         said: Range<u64> = Range::fixed(BATCH_REQUESTS_MAX), [];
-        drawn: u64, [default = "batch_requests_max", skip_serializing_if = "are_all_batch_requests"];
+        drawn: u64,
+        [default = "batch_requests_max", skip_serializing_if = "are_all_batch_requests"];
         general: "OneOf(256, (2, 32))";
         draw(pick, engine): pick.setting("batch_requests_max", engine.batch_requests_max);
         say(batch_requests_max): Range::fixed(batch_requests_max);
         set(_config): { let _of_the_driver = batch_requests_max; };
     }
 
-    /// True if the driver's other limits are so low that runs reach them, and its streams take only parts of some writes.
+    /// True if the driver's other limits are so low that runs reach them, and its streams take only
+    /// parts of some writes.
     tight_driver {
         said: Range<bool> = Range::fixed(false), [];
         drawn: bool, [default, skip_serializing_if = "is_off"];
@@ -382,7 +410,8 @@ settings! {
         set(_config): { let _of_the_subject = database; };
     }
 
-    /// The states of which the state machine gives no whole snapshot. If that is all of them, it has no snapshots.
+    /// The states of which the state machine gives no whole snapshot. If that is all of them, it
+    /// has no snapshots.
     refused_snapshots_ppm {
         said: Range<u64> = Range::fixed(0), [];
         drawn: u64, [default, skip_serializing_if = "is_nothing"];
@@ -402,7 +431,8 @@ settings! {
         set(_config): { let _of_the_run = disk_drills; };
     }
 
-    /// True if clients send some reads through the log, and also ask single members for their state and their members.
+    /// True if clients send some reads through the log, and also ask single members for their state
+    /// and their members.
     other_reads {
         said: Range<bool> = Range::fixed(false), [];
         drawn: bool, [default, skip_serializing_if = "is_off"];
@@ -477,8 +507,14 @@ impl DrawnEngine {
     /// The names of the changed settings that only the driver has.
     #[doc(hidden)]
     pub fn changed_in_driver(&self) -> Vec<&'static str> {
-        let of_driver =
-            ["peer_messages_max", "batch_requests_max", "tight_driver", "older_nodes", "older_release", "older_again"];
+        let of_driver = [
+            "peer_messages_max",
+            "batch_requests_max",
+            "tight_driver",
+            "older_nodes",
+            "older_release",
+            "older_again",
+        ];
         self.changed().into_iter().filter(|name| of_driver.contains(name)).collect()
     }
 }
@@ -487,7 +523,8 @@ impl Engine {
     /// The value of `disk_stall`, or its default.
     #[must_use]
     pub fn disk_stall(&self) -> Range<Nanos> {
-        self.disk_stall.unwrap_or_else(|| Range::fixed(Nanos(self.election_timeout.high.0.saturating_mul(5))))
+        self.disk_stall
+            .unwrap_or_else(|| Range::fixed(Nanos(self.election_timeout.high.0.saturating_mul(5))))
     }
 }
 
@@ -558,9 +595,16 @@ macro_rules! limits {
         $field:ident: $type:ty = $default:expr, $least:literal to $most:expr, off $off:expr;
         $limit:ident: $bound:literal,
     )*) => {
-        /// Upper bounds on the data that a node holds or sends: ranges in a scenario, values in a plan.
+        /// Upper bounds on the data that a node holds or sends: ranges in a scenario, values in a
+        /// plan.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-        #[serde(deny_unknown_fields, default, bound(deserialize = "T: Deserialize<'de>, LimitsOf<T>: Default"))]
+        #[
+            serde(
+                deny_unknown_fields,
+                default,
+                bound(deserialize = "T: Deserialize<'de>, LimitsOf<T>: Default")
+            )
+        ]
         pub struct LimitsOf<T> {
             $($(#[$doc])* pub $field: T,)*
         }
@@ -583,7 +627,9 @@ macro_rules! limits {
 
         impl<T> LimitsOf<T> {
             /// Converts each limit. `each` also receives its name.
-            pub(crate) fn map<U>(&self, mut each: impl FnMut(&'static str, &T) -> U) -> LimitsOf<U> {
+            pub(crate) fn map<U>(
+                &self, mut each: impl FnMut(&'static str, &T) -> U
+            ) -> LimitsOf<U> {
                 LimitsOf { $($field: each(stringify!($field), &self.$field),)* }
             }
         }
@@ -598,7 +644,9 @@ macro_rules! limits {
         impl DrawnLimits {
             /// The engine's form of these limits.
             fn engine(&self) -> squall_raft::config::Limits {
-                squall_raft::config::Limits { $($field: <$type>::try_from(self.$field).unwrap_or(<$type>::MAX),)* }
+                squall_raft::config::Limits {
+                    $($field: <$type>::try_from(self.$field).unwrap_or(<$type>::MAX),)*
+                }
             }
         }
     };
@@ -610,14 +658,19 @@ squall_raft::with_limits!(limits);
 pub type Limits = LimitsOf<Range<u64>>;
 
 impl Limits {
-    /// The values that `Anything` gives the limits, as they are written in a scenario. Each one is low in a part of the runs.
+    /// The values that `Anything` gives the limits, as they are written in a scenario. Each one is
+    /// low in a part of the runs.
     fn general() -> String {
         let values = |(name, default, least, _): (&str, Range<u64>, u64, u64)| match name {
             // Each of these must be at least as large as another one, or as a client's values.
             "append_bytes_max" => format!("{name}: (200, 4_096)"),
             "command_bytes_max" => format!("{name}: (1_024, 4_096)"),
-            "inflight_bytes_max" | "uncommitted_bytes_max" => format!("{name}: OneOf({default}, (4_096, 16_384))"),
-            _ if name.ends_with("_bytes_max") => format!("{name}: OneOf({default}, ({least}, 65_536))"),
+            "inflight_bytes_max" | "uncommitted_bytes_max" => {
+                format!("{name}: OneOf({default}, (4_096, 16_384))")
+            }
+            _ if name.ends_with("_bytes_max") => {
+                format!("{name}: OneOf({default}, ({least}, 65_536))")
+            }
             _ => format!("{name}: OneOf({default}, {default}, ({least}, {}))", least + 15),
         };
         let limits: Vec<String> = Self::default().bounded().into_iter().map(values).collect();

@@ -1,6 +1,7 @@
 //! `engine: Anything`: every setting with the values of the column `general` of its table.
 //!
-//! The settings are written into the text before it is parsed, because they contain [choices](super::choices). Lines stay as they are.
+//! The settings are written into the text before it is parsed, because they contain
+//! [choices](super::choices). Lines stay as they are.
 //! Not here: the fault and the event `Anything`, which a plan draws ([`crate::plan::draw`]).
 
 use std::fmt::Write as _;
@@ -17,7 +18,9 @@ const NAME: &str = "Anything";
 pub(super) fn spell_out(text: &str) -> String {
     let scanned = Text::new(text);
     let tokens = scanned.tokens();
-    let is_meant = |at: &usize| [2, 1, 0].map(|before| scanned.says(tokens[at - before])) == ["engine", ":", NAME];
+    let is_meant = |at: &usize| {
+        [2, 1, 0].map(|before| scanned.says(tokens[at - before])) == ["engine", ":", NAME]
+    };
     let Some(at) = (2..tokens.len()).find(is_meant) else { return text.to_owned() };
     let has_fields = scanned.punct(at + 1) == Some('(');
     let fields = if has_fields { scanned.items(at + 1) } else { Vec::new() };
@@ -34,6 +37,13 @@ pub(super) fn spell_out(text: &str) -> String {
     }
     // The rest follows the given fields, so that these keep their columns.
     let last = fields.last().map_or(at + 1, |field| field.end.max(field.start + 1) - 1);
-    let (end, comma) = (tokens[last].end, if fields.is_empty() || rest.is_empty() { "" } else { ", " });
-    format!("{before}{}{}{comma}{}{}", " ".repeat(NAME.len()), &text[name.end..end], rest.trim_end_matches(", "), &text[end..])
+    let (end, comma) =
+        (tokens[last].end, if fields.is_empty() || rest.is_empty() { "" } else { ", " });
+    format!(
+        "{before}{}{}{comma}{}{}",
+        " ".repeat(NAME.len()),
+        &text[name.end..end],
+        rest.trim_end_matches(", "),
+        &text[end..]
+    )
 }

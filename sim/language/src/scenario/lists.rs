@@ -1,7 +1,9 @@
-//! Lists of targets in their short form: `[Node(4), Node(5)]` stands for `Each([Node(4), Node(5)])`.
+//! Lists of targets in their short form: `[Node(4), Node(5)]` stands for
+//! `Each([Node(4), Node(5)])`.
 //!
-//! ron cannot read either a name or a list in one place. So the name is inserted into the text before it is parsed, and errors
-//! are moved back to their places in the file. Not here: the rules for lists ([`super::check`]).
+//! ron cannot read either a name or a list in one place. So the name is inserted into the text
+//! before it is parsed, and errors are moved back to their places in the file. Not here: the rules
+//! for lists ([`super::check`]).
 
 use serde::de::DeserializeOwned;
 
@@ -31,14 +33,19 @@ pub(super) fn parse<T: DeserializeOwned>(file: &str, text: &str) -> Result<T, Sc
                 offset -= inserted.len();
             }
         }
-        Err(if insertions.is_empty() { error } else { ScenarioError::at(file, &scanned, offset, error.found, error.expected) })
+        Err(if insertions.is_empty() {
+            error
+        } else {
+            ScenarioError::at(file, &scanned, offset, error.found, error.expected)
+        })
     })
 }
 
 /// The texts that make the long form, each with its byte offset, in ascending order.
 fn insertions(text: &Text<'_>) -> Vec<(usize, String)> {
     let tokens = text.tokens();
-    let is_list = |at: &usize| text.punct(*at) == Some('[') && TARGETED.contains(&text.says(tokens[*at - 2]));
+    let is_list =
+        |at: &usize| text.punct(*at) == Some('[') && TARGETED.contains(&text.says(tokens[*at - 2]));
     let mut insertions = Vec::new();
     for open in (2..tokens.len()).filter(is_list) {
         insertions.push((tokens[open].start, format!("{NAME}(")));

@@ -1,7 +1,8 @@
 //! Scenarios: descriptions of a cluster, its clients and its faults, written by people in RON.
 //!
-//! A scenario allows ranges of values. A seed draws a [`crate::plan::Plan`] from it, which has fixed values. The guide for
-//! writers is `sim/docs/scenarios.md`. This module handles only plain numbers and knows neither arenas nor runs.
+//! A scenario allows ranges of values. A seed draws a [`crate::plan::Plan`] from it, which has
+//! fixed values. The guide for writers is `sim/docs/scenarios.md`. This module handles only plain
+//! numbers and knows neither arenas nor runs.
 //! Read next: [`schema`], the format of a file; [`fault`], the faults; [`validate`], the rules.
 
 pub mod capability;
@@ -34,7 +35,10 @@ pub use crate::deprecated::{Means, means};
 pub use capability::Capability;
 pub use choices::Choices;
 pub use error::ScenarioError;
-pub use fault::{Cut, Defect, DiskFailure, Event, Family, Join, MessageKind, Mishap, OpKind, Quiet, Target, What, When};
+pub use fault::{
+    Cut, Defect, DiskFailure, Event, Family, Join, MessageKind, Mishap, OpKind, Quiet, Target,
+    What, When,
+};
 pub use general::GENERAL;
 pub use marks::Mark;
 pub use nanos::Nanos;
@@ -42,7 +46,9 @@ pub use path::{Invalid, Path};
 pub use property::Property;
 pub use range::Range;
 pub(crate) use range::given;
-pub use schema::{Clock, Disk, Engine, Expect, Fault, Kv, Limits, Load, Mix, Network, Scenario, Whose};
+pub use schema::{
+    Clock, Disk, Engine, Expect, Fault, Kv, Limits, Load, Mix, Network, Scenario, Whose,
+};
 pub use source::Source;
 
 impl Scenario {

@@ -12,8 +12,13 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 pub const EXPECTED: &str = "a duration with a unit such as \"150ms\" (units: ns, us, ms, s, m)";
 
 /// The units, with their length in nanoseconds and the number of decimals that they allow.
-const UNITS: [(&str, u64, u32); 5] =
-    [("ns", 1, 0), ("us", 1_000, 3), ("ms", 1_000_000, 6), ("s", 1_000_000_000, 9), ("m", 60_000_000_000, 9)];
+const UNITS: [(&str, u64, u32); 5] = [
+    ("ns", 1, 0),
+    ("us", 1_000, 3),
+    ("ms", 1_000_000, 6),
+    ("s", 1_000_000_000, 9),
+    ("m", 60_000_000_000, 9),
+];
 
 /// A duration of virtual time in nanoseconds, written with a unit.
 ///
@@ -42,7 +47,8 @@ impl Nanos {
         Self(us * 1_000)
     }
 
-    /// Parses a number that is directly followed by its unit. `None` if the text has another form or the value is too large.
+    /// Parses a number that is directly followed by its unit. `None` if the text has another form
+    /// or the value is too large.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let end = text.find(|c: char| !c.is_ascii_digit() && c != '.')?;
@@ -63,7 +69,11 @@ impl Nanos {
 }
 
 fn digits(text: &str) -> Option<u64> {
-    if text.is_empty() || !text.bytes().all(|b| b.is_ascii_digit()) { None } else { text.parse().ok() }
+    if text.is_empty() || !text.bytes().all(|b| b.is_ascii_digit()) {
+        None
+    } else {
+        text.parse().ok()
+    }
 }
 
 impl fmt::Display for Nanos {
@@ -79,11 +89,20 @@ impl fmt::Display for Nanos {
                 let rest = ns % unit_ns / thousandth;
                 return match rest {
                     0 => write!(f, "{}{unit}", ns / unit_ns),
-                    _ => write!(f, "{}.{}{unit}", ns / unit_ns, format!("{rest:03}").trim_end_matches('0')),
+                    _ => write!(
+                        f,
+                        "{}.{}{unit}",
+                        ns / unit_ns,
+                        format!("{rest:03}").trim_end_matches('0')
+                    ),
                 };
             }
         }
-        if ns >= 1_000 { write!(f, "{}.{:03}us", ns / 1_000, ns % 1_000) } else { write!(f, "{ns}ns") }
+        if ns >= 1_000 {
+            write!(f, "{}.{:03}us", ns / 1_000, ns % 1_000)
+        } else {
+            write!(f, "{ns}ns")
+        }
     }
 }
 

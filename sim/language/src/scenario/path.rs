@@ -91,13 +91,16 @@ pub struct Invalid {
 }
 
 impl Invalid {
-    /// The same problem, with a path that begins in the surrounding value. `field` is the field that holds the invalid value.
+    /// The same problem, with a path that begins in the surrounding value. `field` is the field
+    /// that holds the invalid value.
     ///
     /// ```
     /// # use squall_language as squall_sim;
     /// use squall_sim::scenario::{Invalid, Path};
     ///
-    /// let inner = Invalid { path: Path::new().field("nodes"), found: "9".into(), expected: "from 1 to 7".into() };
+    /// let inner = Invalid {
+    ///     path: Path::new().field("nodes"), found: "9".into(), expected: "from 1 to 7".into()
+    /// };
     /// assert_eq!(inner.within("plan").to_string(), "plan.nodes: found 9, expected from 1 to 7");
     /// ```
     #[must_use]
@@ -121,9 +124,19 @@ pub(crate) struct Problems(pub(crate) Vec<Invalid>);
 
 impl Problems {
     /// Adds a problem unless the condition holds. Returns the condition.
-    pub(crate) fn require(&mut self, holds: bool, path: &Path, found: impl fmt::Display, expected: impl Into<String>) -> bool {
+    pub(crate) fn require(
+        &mut self,
+        holds: bool,
+        path: &Path,
+        found: impl fmt::Display,
+        expected: impl Into<String>,
+    ) -> bool {
         if !holds {
-            self.0.push(Invalid { path: path.clone(), found: found.to_string(), expected: expected.into() });
+            self.0.push(Invalid {
+                path: path.clone(),
+                found: found.to_string(),
+                expected: expected.into(),
+            });
         }
         holds
     }

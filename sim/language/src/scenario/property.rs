@@ -15,7 +15,8 @@ use super::error::suggest;
 pub struct Property(&'static str);
 
 impl Property {
-    /// Every name with its promise. The properties are those of online checkers and of clients' histories.
+    /// Every name with its promise. The properties are those of online checkers and of clients'
+    /// histories.
     pub const ALL: &'static [(&'static str, &'static str)] = &judged();
 
     /// The property with this name.
@@ -31,7 +32,8 @@ impl Property {
     }
 }
 
-/// True if `Violates(..)` accepts the property. Liveness is excluded, because [`Expect`](super::Expect) has variants for it.
+/// True if `Violates(..)` accepts the property. Liveness is excluded, because
+/// [`Expect`](super::Expect) has variants for it.
 const fn is_expected(property: Judged) -> bool {
     !property.needs().is_empty() && !matches!(property, Judged::Liveness)
 }

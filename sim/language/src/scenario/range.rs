@@ -60,7 +60,8 @@ pub trait Bound: Copy + PartialOrd + fmt::Display + Serialize + for<'de> Deseria
     /// Converts the value to an integer for a draw.
     fn to_u64(self) -> u64;
 
-    /// True if the unit of the type is very small. Draws are then rounded, so that they are easy to read.
+    /// True if the unit of the type is very small. Draws are then rounded, so that they are easy to
+    /// read.
     const FINE: bool = false;
 
     /// Converts a drawn integer back. It is between two values of this type.
@@ -122,7 +123,8 @@ impl Bound for u32 {
         Self::try_from(value).unwrap_or(Self::MAX)
     }
 
-    const EXPECTED: &'static str = "an integer up to 4294967295 such as 5 or a range such as (3, 7)";
+    const EXPECTED: &'static str =
+        "an integer up to 4294967295 such as 5 or a range such as (3, 7)";
 
     fn from_integer(value: u64) -> Option<Self> {
         Self::try_from(value).ok()
@@ -146,8 +148,8 @@ impl Bound for Nanos {
         Self(value)
     }
 
-    const EXPECTED: &'static str =
-        "a duration with a unit such as \"150ms\" (units: ns, us, ms, s, m) or a range such as (\"1ms\", \"5ms\")";
+    const EXPECTED: &'static str = "a duration with a unit such as \"150ms\" (units: ns, us, ms, \
+                                    s, m) or a range such as (\"1ms\", \"5ms\")";
 
     fn from_integer(_: u64) -> Option<Self> {
         None
@@ -165,13 +167,21 @@ impl Bound for Nanos {
 
 impl<T: Bound> fmt::Display for Range<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.is_fixed() { write!(f, "{}", self.low) } else { write!(f, "{} to {}", self.low, self.high) }
+        if self.is_fixed() {
+            write!(f, "{}", self.low)
+        } else {
+            write!(f, "{} to {}", self.low, self.high)
+        }
     }
 }
 
 impl<T: Bound> Serialize for Range<T> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        if self.is_fixed() { self.low.serialize(serializer) } else { (self.low, self.high).serialize(serializer) }
+        if self.is_fixed() {
+            self.low.serialize(serializer)
+        } else {
+            (self.low, self.high).serialize(serializer)
+        }
     }
 }
 
@@ -191,20 +201,30 @@ impl<'de, T: Bound> Visitor<'de> for RangeVisitor<T> {
     }
 
     fn visit_u64<E: de::Error>(self, value: u64) -> Result<Range<T>, E> {
-        T::from_integer(value).map(Range::fixed).ok_or_else(|| E::invalid_value(Unexpected::Unsigned(value), &self))
+        T::from_integer(value)
+            .map(Range::fixed)
+            .ok_or_else(|| E::invalid_value(Unexpected::Unsigned(value), &self))
     }
 
     fn visit_bool<E: de::Error>(self, value: bool) -> Result<Range<T>, E> {
-        T::from_bool(value).map(Range::fixed).ok_or_else(|| E::invalid_type(Unexpected::Bool(value), &self))
+        T::from_bool(value)
+            .map(Range::fixed)
+            .ok_or_else(|| E::invalid_type(Unexpected::Bool(value), &self))
     }
 
     fn visit_str<E: de::Error>(self, text: &str) -> Result<Range<T>, E> {
-        T::from_text(text).map(Range::fixed).ok_or_else(|| E::invalid_value(Unexpected::Str(text), &self))
+        T::from_text(text)
+            .map(Range::fixed)
+            .ok_or_else(|| E::invalid_value(Unexpected::Str(text), &self))
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut seq: A) -> Result<Range<T>, A::Error> {
-        let low = seq.next_element()?.ok_or_else(|| de::Error::invalid_length(0, &"a range of two values"))?;
-        let high = seq.next_element()?.ok_or_else(|| de::Error::invalid_length(1, &"a range of two values"))?;
+        let low = seq
+            .next_element()?
+            .ok_or_else(|| de::Error::invalid_length(0, &"a range of two values"))?;
+        let high = seq
+            .next_element()?
+            .ok_or_else(|| de::Error::invalid_length(1, &"a range of two values"))?;
         Ok(Range { low, high })
     }
 }
@@ -216,14 +236,19 @@ pub(crate) mod given {
     use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
     #[expect(clippy::ref_option, reason = "serde calls it with the field's type")]
-    pub(crate) fn serialize<T: Serialize, S: Serializer>(value: &Option<T>, serializer: S) -> Result<S::Ok, S::Error> {
+    pub(crate) fn serialize<T: Serialize, S: Serializer>(
+        value: &Option<T>,
+        serializer: S,
+    ) -> Result<S::Ok, S::Error> {
         match value {
             Some(value) => value.serialize(serializer),
             None => serializer.serialize_none(),
         }
     }
 
-    pub(crate) fn deserialize<'de, T: Deserialize<'de>, D: Deserializer<'de>>(deserializer: D) -> Result<Option<T>, D::Error> {
+    pub(crate) fn deserialize<'de, T: Deserialize<'de>, D: Deserializer<'de>>(
+        deserializer: D,
+    ) -> Result<Option<T>, D::Error> {
         T::deserialize(deserializer).map(Some)
     }
 }

@@ -1,7 +1,9 @@
 //! The format of a scenario file: one struct per section.
 //!
-//! The guide `sim/docs/scenarios.md` and its two sequels document the same fields with examples. A test compares them.
-//! Not here: rules for values ([`super::validate`]), and drawing values for a seed ([`crate::plan`]).
+//! The guide `sim/docs/scenarios.md` and its two sequels document the same fields with examples. A
+//! test compares them.
+//! Not here: rules for values ([`super::validate`]), and drawing values for a seed
+//! ([`crate::plan`]).
 
 use serde::{Deserialize, Serialize};
 
@@ -21,10 +23,16 @@ use crate::plan::short::{read_clients, write_clients};
 /// # use squall_language as squall_sim;
 /// use squall_sim::scenario::Scenario;
 ///
-/// let scenario = Scenario::parse("calm.ron", r#"Scenario(nodes: 3, safety: "5s", clients: [Kv(count: 4)])"#).unwrap();
+/// let scenario = Scenario::parse(
+///     "calm.ron", r#"Scenario(nodes: 3, safety: "5s", clients: [Kv(count: 4)])"#
+/// ).unwrap();
 /// assert_eq!(scenario.nodes.high, 3);
-/// let error = Scenario::parse("calm.ron", r#"Scenario(nodes: 3, safety: "5", clients: [])"#).unwrap_err();
-/// assert!(error.to_string().starts_with("calm.ron:1:28: found `\"5\"`, expected a duration with a unit"));
+/// let error =
+///     Scenario::parse("calm.ron", r#"Scenario(nodes: 3, safety: "5", clients: [])"#).unwrap_err();
+/// assert!(
+///     error.to_string()
+///         .starts_with("calm.ron:1:28: found `\"5\"`, expected a duration with a unit")
+/// );
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -71,7 +79,9 @@ impl Scenario {
     /// The clients, if the file spells out their operations.
     #[doc(hidden)]
     pub fn script(&self) -> Option<&[Client]> {
-        self.clients.iter().find_map(|group| if let Load::Script(clients) = &group.load { Some(&**clients) } else { None })
+        self.clients.iter().find_map(|group| {
+            if let Load::Script(clients) = &group.load { Some(&**clients) } else { None }
+        })
     }
 }
 
@@ -95,11 +105,13 @@ pub struct Kv {
     pub value_bytes: Range<u64>,
     /// Writes per million whose value is empty. A state machine must tell it from an absent one.
     pub empty_ppm: Range<u32>,
-    /// Writes per million that are too long for `command_bytes_max`. They must be refused without an effect.
+    /// Writes per million that are too long for `command_bytes_max`. They must be refused without
+    /// an effect.
     pub overlong_ppm: Range<u32>,
     /// The time after which a client without an answer tries again.
     pub timeout: Range<Nanos>,
-    /// The number of retries with the same id. After them the client gives up, and the outcome is unknown.
+    /// The number of retries with the same id. After them the client gives up, and the outcome is
+    /// unknown.
     pub retries: u64,
     /// Answered requests per million that are sent once more, later.
     pub late_duplicates_ppm: Range<u32>,
@@ -140,15 +152,19 @@ pub enum Load {
         /// The requests per second of each client.
         per_second: Range<u64>,
     },
-    /// Several requests of a session are in flight at a time. Each one follows the outcome of an earlier one.
+    /// Several requests of a session are in flight at a time. Each one follows the outcome of an
+    /// earlier one.
     Window {
         /// The most requests at a time.
         size: Range<u64>,
         /// The time between an outcome and the next request.
         think: Range<Nanos>,
     },
-    /// Exactly these clients and operations, as a record has them. The group must be the only one, and have no other field.
-    Script(#[serde(serialize_with = "write_clients", deserialize_with = "read_clients")] Vec<Client>),
+    /// Exactly these clients and operations, as a record has them. The group must be the only one,
+    /// and have no other field.
+    Script(
+        #[serde(serialize_with = "write_clients", deserialize_with = "read_clients")] Vec<Client>,
+    ),
 }
 
 impl Default for Load {
@@ -188,7 +204,9 @@ impl Mix {
     /// The sum of the weights; saturates.
     #[must_use]
     pub fn total(&self) -> u64 {
-        [self.put, self.append, self.cas, self.delete].into_iter().fold(self.get, u64::saturating_add)
+        [self.put, self.append, self.cas, self.delete]
+            .into_iter()
+            .fold(self.get, u64::saturating_add)
     }
 }
 
@@ -232,8 +250,8 @@ pub struct Disk {
     pub slow_ppm: Range<u32>,
     /// The duration of a slow operation.
     pub slow: Range<Nanos>,
-    /// All `OneOf(..)` choices of the file. They are stored here because existing code constructs the other structs
-    /// with all their fields.
+    /// All `OneOf(..)` choices of the file. They are stored here because existing code constructs
+    /// the other structs with all their fields.
     #[serde(skip)]
     pub choices: Choices,
 }
@@ -292,13 +310,15 @@ pub struct Fault {
     /// Its duration.
     #[serde(default, skip_serializing_if = "Option::is_none", with = "given")]
     pub lasts: Option<Range<Nanos>>,
-    /// True if it remains after the safety phase. `false` is not serialized, because a fault's draws depend on its text.
+    /// True if it remains after the safety phase. `false` is not serialized, because a fault's
+    /// draws depend on its text.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub permanent: bool,
     /// Its probability in millionths, drawn for each occurrence. If absent, it always happens.
     #[serde(default, skip_serializing_if = "Option::is_none", with = "given")]
     pub chance_ppm: Option<u32>,
-    /// True if it may cause damage that no cluster survives. `false` is not serialized, as for `permanent`.
+    /// True if it may cause damage that no cluster survives. `false` is not serialized, as for
+    /// `permanent`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub outside_atlas: bool,
     /// Its effect.
@@ -310,7 +330,8 @@ pub struct Fault {
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub enum Expect {
-    /// No property is violated, and the cluster recovers in time after all temporary faults were healed.
+    /// No property is violated, and the cluster recovers in time after all temporary faults were
+    /// healed.
     #[default]
     Pass,
     /// This property is violated.
@@ -323,7 +344,8 @@ pub enum Expect {
     Unavailable,
     /// Any of these ends.
     AnyOf(Vec<Self>),
-    /// Like `Pass`, and a healthy quorum never leaves all writes without an answer for longer than this.
+    /// Like `Pass`, and a healthy quorum never leaves all writes without an answer for longer than
+    /// this.
     ServesWithin(Nanos),
 }
 

@@ -12,7 +12,8 @@
 /// ```
 #[must_use]
 pub fn new_template(name: &str) -> String {
-    let name: String = name.chars().filter(|c| c.is_alphanumeric() || matches!(c, '-' | '_')).collect();
+    let name: String =
+        name.chars().filter(|c| c.is_alphanumeric() || matches!(c, '-' | '_')).collect();
     TEMPLATE.replace("NAME", &name)
 }
 

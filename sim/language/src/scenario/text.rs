@@ -1,7 +1,8 @@
 //! A scanner for RON texts. It finds the line and column of a field by its path.
 //!
-//! ron knows positions only while it parses. Validation runs later, on values, and needs their positions again. The scanner
-//! accepts any text and never fails. If it cannot find a value, it returns the position of the nearest parent.
+//! ron knows positions only while it parses. Validation runs later, on values, and needs their
+//! positions again. The scanner accepts any text and never fails. If it cannot find a value, it
+//! returns the position of the nearest parent.
 //! Not here: the errors themselves ([`super::error`], [`super::validate`]).
 
 use std::ops::Range;
@@ -89,16 +90,21 @@ impl<'a> Text<'a> {
     pub(crate) fn words_before(&self) -> impl Iterator<Item = &'a str> + '_ {
         let value = self.tokens.get(self.skip_attributes()).map_or(usize::MAX, |token| token.start);
         let before = self.comments.iter().take_while(move |comment| comment.start < value);
-        before.flat_map(|comment| self.text[comment.clone()].split(|c: char| c.is_whitespace() || matches!(c, '/' | '*')))
+        before.flat_map(|comment| {
+            self.text[comment.clone()].split(|c: char| c.is_whitespace() || matches!(c, '/' | '*'))
+        })
     }
 
     /// The positions at which this name is followed by a round bracket.
     pub(crate) fn calls<'s>(&'s self, name: &'s str) -> impl Iterator<Item = usize> + 's {
-        let is_called = move |at: &usize| self.punct(*at + 1) == Some('(') && self.says(self.tokens[*at]) == name;
+        let is_called = move |at: &usize| {
+            self.punct(*at + 1) == Some('(') && self.says(self.tokens[*at]) == name
+        };
         (0..self.tokens.len()).filter(is_called)
     }
 
-    /// The tokens of each entry between the bracket at a position and its closing bracket, without commas.
+    /// The tokens of each entry between the bracket at a position and its closing bracket, without
+    /// commas.
     #[doc(hidden)]
     pub fn items(&self, open: usize) -> Vec<Range<usize>> {
         let mut items = Vec::new();
@@ -117,7 +123,9 @@ impl<'a> Text<'a> {
     pub fn field(&self, name: &str) -> Option<Range<usize>> {
         let at = self.skip_attributes();
         let open = if self.tokens.get(at)?.kind == Kind::Name { at + 1 } else { at };
-        let is_named = |item: &Range<usize>| self.punct(item.start + 1) == Some(':') && self.name(item.start) == name;
+        let is_named = |item: &Range<usize>| {
+            self.punct(item.start + 1) == Some(':') && self.name(item.start) == name
+        };
         self.items(open).into_iter().find(is_named)
     }
 
@@ -146,7 +154,10 @@ impl<'a> Text<'a> {
             }
         }
         let column = place.column.saturating_sub(1);
-        self.text[start..].char_indices().nth(column).map_or(self.text.len(), |(offset, _)| start + offset)
+        self.text[start..]
+            .char_indices()
+            .nth(column)
+            .map_or(self.text.len(), |(offset, _)| start + offset)
     }
 
     /// The token at this offset, or the next one. `None` at the end.
@@ -286,7 +297,9 @@ pub(crate) fn blank(text: &str) -> String {
 /// Replaces parts of a text by spaces, so that the rest keeps its lines and columns.
 #[doc(hidden)]
 pub fn blanked(text: &str, parts: &[Range<usize>]) -> String {
-    let kept = |(at, c): (usize, char)| if c != '\n' && parts.iter().any(|part| part.contains(&at)) { ' ' } else { c };
+    let kept = |(at, c): (usize, char)| {
+        if c != '\n' && parts.iter().any(|part| part.contains(&at)) { ' ' } else { c }
+    };
     text.char_indices().map(kept).collect()
 }
 
@@ -297,7 +310,9 @@ trait Readable {
 
 impl Readable for str {
     fn escape_debug_but_quotes(&self) -> String {
-        self.chars().map(|c| if c.is_control() { c.escape_debug().to_string() } else { c.to_string() }).collect()
+        self.chars()
+            .map(|c| if c.is_control() { c.escape_debug().to_string() } else { c.to_string() })
+            .collect()
     }
 }
 
@@ -470,7 +485,16 @@ Scenario( /* one: /* nested */ 1, */
     #[test]
     fn places_and_offsets_are_inverse() {
         let text = Text::new("ä\nöü\n\nx");
-        for (offset, line, column) in [(0, 1, 1), (2, 1, 2), (3, 2, 1), (5, 2, 2), (7, 2, 3), (8, 3, 1), (9, 4, 1), (10, 4, 2)] {
+        for (offset, line, column) in [
+            (0, 1, 1),
+            (2, 1, 2),
+            (3, 2, 1),
+            (5, 2, 2),
+            (7, 2, 3),
+            (8, 3, 1),
+            (9, 4, 1),
+            (10, 4, 2),
+        ] {
             let place = Place { line, column };
             assert_eq!(text.place(offset), place);
             assert_eq!(text.offset(place), offset);
@@ -487,7 +511,9 @@ Scenario( /* one: /* nested */ 1, */
             let mut end = 0;
             for token in &scanned.tokens {
                 prop_assert!(end <= token.start && token.start < token.end);
-                prop_assert!(text.is_char_boundary(token.start) && text.is_char_boundary(token.end));
+                prop_assert!(
+                    text.is_char_boundary(token.start) && text.is_char_boundary(token.end)
+                );
                 end = token.end;
             }
             let _ = scanned.locate(&Path::new().field("a").item(1).field("b"));

@@ -1,7 +1,8 @@
 //! The names that a user's protocol adds to the language: its kinds of messages and its marks.
 //!
-//! A process tests one system, so it has one vocabulary. Serde passes no context, and scenarios with choices are read again for
-//! each seed. With a static vocabulary, every reader refuses a misspelt name at its place.
+//! A process tests one system, so it has one vocabulary. Serde passes no context, and scenarios
+//! with choices are read again for each seed. With a static vocabulary, every reader refuses a
+//! misspelt name at its place.
 
 use std::sync::OnceLock;
 
@@ -21,7 +22,8 @@ pub struct Vocabulary {
     pub marks: &'static [&'static str],
     /// The engine's events that it has too.
     pub events: &'static [Event],
-    /// Set if the nodes are programs. They may print any mark, and they are a deployment without the fault `Deploy`.
+    /// Set if the nodes are programs. They may print any mark, and they are a deployment without
+    /// the fault `Deploy`.
     pub has_programs: bool,
 }
 
@@ -47,24 +49,46 @@ pub(crate) fn events(who: &Target) -> Vec<(Event, Target)> {
     let plain = |events: &[Event]| Vec::from_iter(events.iter().map(|event| (*event, who.clone())));
     let Some(own) = Vocabulary::with_kinds() else { return plain(&Event::ALL) };
     let mut events = plain(own.events);
-    for (event, names) in [(Event::Sent, own.kinds), (Event::Received, own.kinds), (Event::Mark, own.marks)] {
-        events.extend(names.iter().map(|name| (event, Target::With((*name).to_owned(), Box::new(who.clone())))));
+    for (event, names) in
+        [(Event::Sent, own.kinds), (Event::Received, own.kinds), (Event::Mark, own.marks)]
+    {
+        events.extend(
+            names
+                .iter()
+                .map(|name| (event, Target::With((*name).to_owned(), Box::new(who.clone())))),
+        );
     }
     events
 }
 
 /// Checks the event of a trigger, and its name. Returns the target without that name, and its path.
-pub(crate) fn check_trigger<'a>(problems: &mut Problems, path: &Path, event: Event, who: &'a Target) -> (&'a Target, Path) {
-    let (is_own, own) = (matches!(event, Event::Sent | Event::Received | Event::Mark), Vocabulary::installed());
+pub(crate) fn check_trigger<'a>(
+    problems: &mut Problems,
+    path: &Path,
+    event: Event,
+    who: &'a Target,
+) -> (&'a Target, Path) {
+    let (is_own, own) =
+        (matches!(event, Event::Sent | Event::Received | Event::Mark), Vocabulary::installed());
     let expected = "another event: only a protocol of your own has `Sent`, `Received` and `Mark`";
-    problems.require(!is_own || own.is_some(), &path.field("event"), format!("{event:?}"), expected);
+    problems.require(
+        !is_own || own.is_some(),
+        &path.field("event"),
+        format!("{event:?}"),
+        expected,
+    );
     let path = path.field("who");
-    let (Target::With(name, inner), Some(Vocabulary { marks, has_programs, .. }), true) = (who, own, is_own) else {
+    let (Target::With(name, inner), Some(Vocabulary { marks, has_programs, .. }), true) =
+        (who, own, is_own)
+    else {
         return (who, path);
     };
     let (is_known, expected) = if event == Event::Mark {
         let hint = suggest(name, marks.iter().copied());
-        (*has_programs || marks.contains(&name.as_str()), format!("one of the protocol's `MARKS`, which are {marks:?}{hint}"))
+        (
+            *has_programs || marks.contains(&name.as_str()),
+            format!("one of the protocol's `MARKS`, which are {marks:?}{hint}"),
+        )
     } else {
         (MessageKind::from_name(name).is_some(), expected_kind(name))
     };

@@ -1,5 +1,5 @@
-//! The table of system calls. A call that is not in it ends the run, unless the filter answers it (`tracer::start`).
-//! Older calls are special cases of their newer forms.
+//! The table of system calls. A call that is not in it ends the run, unless the filter answers it
+//! (`tracer::start`). Older calls are special cases of their newer forms.
 
 use nix::errno::Errno;
 use nix::libc::*;
@@ -33,7 +33,9 @@ impl Kernel {
             SYS_futex => self.futex(a, b as i32, c as i32, d, e, f as u32),
             SYS_clone if a as i32 & CLONE_THREAD != 0 => self.spawn(a, c, d),
             SYS_clone | SYS_fork | SYS_vfork => self.unsupported("to fork another process"),
-            SYS_execve | SYS_execveat => self.unsupported("to become another program; name that one in the command"),
+            SYS_execve | SYS_execveat => {
+                self.unsupported("to become another program; name that one in the command")
+            }
             SYS_exit => self.end_thread(a as u8),
             SYS_exit_group => Err(Break::Exit(Exit::Code(a as u8))),
             SYS_set_tid_address => self.clear_at_end(a),
@@ -43,7 +45,9 @@ impl Kernel {
             // Time.
             SYS_clock_gettime => self.put_time(b, self.reading_ns(a)?, 1),
             SYS_clock_getres => self.reading_ns(a).and_then(|_| self.put_time(b, 1, 1)),
-            SYS_gettimeofday => self.put(b, &[0; 8]).and_then(|_| self.put_time(a, self.reading_ns(0)?, 1_000)),
+            SYS_gettimeofday => {
+                self.put(b, &[0; 8]).and_then(|_| self.put_time(a, self.reading_ns(0)?, 1_000))
+            }
             SYS_time => self.seconds(a),
             SYS_nanosleep => self.sleep(CLOCK_MONOTONIC as u64, 0, a),
             SYS_clock_nanosleep => self.sleep(a, b, c),
@@ -85,13 +89,21 @@ impl Kernel {
             SYS_pwritev2 => self.write(a, &self.flagged_vectors(b, c, d, f)?),
 
             // Readiness.
-            SYS_epoll_create => require(a as i32 > 0, Errno::EINVAL).and_then(|()| self.new_epoll(0)),
+            SYS_epoll_create => {
+                require(a as i32 > 0, Errno::EINVAL).and_then(|()| self.new_epoll(0))
+            }
             SYS_epoll_create1 => self.new_epoll(a),
             SYS_epoll_ctl => self.change_epoll(a, b as i32, c, d),
-            SYS_epoll_pwait | SYS_epoll_pwait2 if e != 0 => self.unsupported("with a mask of signals"),
+            SYS_epoll_pwait | SYS_epoll_pwait2 if e != 0 => {
+                self.unsupported("with a mask of signals")
+            }
             SYS_ppoll if d != 0 => self.unsupported("with a mask of signals"),
-            SYS_pselect6 if f != 0 && self.guest.read_words(f)? != [0] => self.unsupported("with a mask of signals"),
-            SYS_epoll_wait | SYS_epoll_pwait => self.wait_on_epoll(a, b, c as i32, self.after_ms(d)),
+            SYS_pselect6 if f != 0 && self.guest.read_words(f)? != [0] => {
+                self.unsupported("with a mask of signals")
+            }
+            SYS_epoll_wait | SYS_epoll_pwait => {
+                self.wait_on_epoll(a, b, c as i32, self.after_ms(d))
+            }
             SYS_epoll_pwait2 => self.wait_on_epoll(a, b, c as i32, self.after(d, 1)?),
             SYS_poll => self.poll(a, b, self.after_ms(c)),
             SYS_ppoll => self.poll(a, b, self.after(c, 1)?),
@@ -148,9 +160,8 @@ impl Kernel {
             SYS_fchmod => self.node_of(a).and_then(|node| self.set_mode(&node, b)),
             SYS_utimensat => self.set_times(a, b, c, d),
             SYS_umask => Ok(std::mem::replace(&mut self.files.umask, a & 0o777)),
-            SYS_getxattr | SYS_lgetxattr | SYS_fgetxattr | SYS_listxattr | SYS_llistxattr | SYS_flistxattr => {
-                fail(Errno::EOPNOTSUPP)
-            }
+            SYS_getxattr | SYS_lgetxattr | SYS_fgetxattr | SYS_listxattr | SYS_llistxattr
+            | SYS_flistxattr => fail(Errno::EOPNOTSUPP),
 
             // Open files.
             SYS_lseek => self.seek(a, b as i64, c as i32),
@@ -158,14 +169,18 @@ impl Kernel {
             SYS_fsync | SYS_fdatasync => self.sync(a),
             SYS_sync | SYS_syncfs => self.sync_all(),
             SYS_truncate => self.existing(HERE, a, 0).and_then(|node| self.truncate(&node, b)),
-            SYS_ftruncate => self.writable(a, Errno::EINVAL).and_then(|node| self.truncate(&node, b)),
+            SYS_ftruncate => {
+                self.writable(a, Errno::EINVAL).and_then(|node| self.truncate(&node, b))
+            }
             SYS_fallocate => self.allocate(a, b, c as i64, d as i64),
             SYS_flock => self.lock_file(a, b as i32),
             SYS_mmap => self.map(b, c as i32, d as i32, e, f),
             SYS_munmap => self.unmap(a, b),
             SYS_mremap => self.remap(a),
             // These promise nothing.
-            SYS_fadvise64 | SYS_readahead | SYS_sync_file_range | SYS_fchown => self.table.id(a).map(|_| 0),
+            SYS_fadvise64 | SYS_readahead | SYS_sync_file_range | SYS_fchown => {
+                self.table.id(a).map(|_| 0)
+            }
 
             // Some file systems refuse these.
             SYS_sendfile | SYS_splice => fail(Errno::EINVAL),

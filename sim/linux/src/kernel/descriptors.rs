@@ -1,4 +1,5 @@
-//! Descriptors, and the open objects to which they refer. Several descriptors may share an object, with its position and flags.
+//! Descriptors, and the open objects to which they refer. Several descriptors may share an object,
+//! with its position and flags.
 
 use std::collections::BTreeMap;
 
@@ -51,15 +52,24 @@ pub(super) struct Table {
 impl Table {
     /// A table with the three standard descriptors.
     pub fn new() -> Self {
-        let mut table = Self { slots: Vec::new(), objects: BTreeMap::new(), timers: BTreeMap::new(), next: 0 };
-        for (node, descriptor) in [Node::Null, Node::Terminal(0), Node::Terminal(1)].into_iter().zip(0..) {
+        let mut table =
+            Self { slots: Vec::new(), objects: BTreeMap::new(), timers: BTreeMap::new(), next: 0 };
+        for (node, descriptor) in
+            [Node::Null, Node::Terminal(0), Node::Terminal(1)].into_iter().zip(0..)
+        {
             table.add(descriptor, Kind::File(node), O_RDWR);
         }
         table
     }
 
     fn add(&mut self, descriptor: u64, kind: Kind, flags: i32) {
-        let object = Object { kind, flags: flags & !O_CLOEXEC, position: 0, edges: Edges::default(), entries: Vec::new() };
+        let object = Object {
+            kind,
+            flags: flags & !O_CLOEXEC,
+            position: 0,
+            edges: Edges::default(),
+            entries: Vec::new(),
+        };
         self.objects.insert(self.next, object);
         self.set(descriptor, Some((self.next, flags & O_CLOEXEC != 0)));
         self.next += 1;
@@ -72,7 +82,11 @@ impl Table {
     }
 
     fn slot(&self, descriptor: u64) -> Answer<(Id, bool)> {
-        if let Some(Some(slot)) = self.slots.get(descriptor as u32 as usize) { Ok(*slot) } else { fail(Errno::EBADF) }
+        if let Some(Some(slot)) = self.slots.get(descriptor as u32 as usize) {
+            Ok(*slot)
+        } else {
+            fail(Errno::EBADF)
+        }
     }
 
     pub fn id(&self, descriptor: u64) -> Answer<Id> {
@@ -80,14 +94,19 @@ impl Table {
     }
 
     pub fn get(&mut self, descriptor: u64) -> Answer<&mut Object> {
-        Ok(self.objects.get_mut(&self.id(descriptor)?).expect("an object lives as long as its descriptors"))
+        Ok(self
+            .objects
+            .get_mut(&self.id(descriptor)?)
+            .expect("an object lives as long as its descriptors"))
     }
 }
 
 impl Kernel {
     /// The lowest free descriptor from some number on.
     pub(super) fn free_descriptor(&self, from: u64) -> Answer {
-        Ok((from..self.limit(RLIMIT_NOFILE)[0]).find(|descriptor| self.table.id(*descriptor).is_err()).ok_or(Errno::EMFILE)?)
+        Ok((from..self.limit(RLIMIT_NOFILE)[0])
+            .find(|descriptor| self.table.id(*descriptor).is_err())
+            .ok_or(Errno::EMFILE)?)
     }
 
     pub(super) fn install(&mut self, kind: Kind, flags: i32) -> Answer {
@@ -129,12 +148,15 @@ impl Kernel {
     pub(super) fn control(&mut self, descriptor: u64, command: i32, argument: u64) -> Answer {
         let (id, closes_on_exec) = self.table.slot(descriptor)?;
         match command {
-            F_DUPFD | F_DUPFD_CLOEXEC => return self.duplicate(descriptor, u64::from(argument as u32), command != F_DUPFD),
+            F_DUPFD | F_DUPFD_CLOEXEC => {
+                return self.duplicate(descriptor, u64::from(argument as u32), command != F_DUPFD);
+            }
             F_GETFD => return Ok(closes_on_exec.into()),
             F_SETFD => self.table.set(descriptor, Some((id, argument as i32 & FD_CLOEXEC != 0))),
             F_GETFL => return Ok(self.table.get(descriptor)?.flags as u64),
             F_SETFL => {
-                let (new, flags) = (self.flags(argument, !O_ASYNC)?, &mut self.table.get(descriptor)?.flags);
+                let (new, flags) =
+                    (self.flags(argument, !O_ASYNC)?, &mut self.table.get(descriptor)?.flags);
                 *flags = *flags & !CHANGEABLE | new & CHANGEABLE;
             }
             F_GETLK | F_SETLK | F_SETLKW | F_OFD_GETLK | F_OFD_SETLK | F_OFD_SETLKW => {
@@ -145,19 +167,31 @@ impl Kernel {
         Ok(0)
     }
 
-    pub(super) fn control_device(&mut self, descriptor: u64, request: u64, argument: u64) -> Answer {
+    pub(super) fn control_device(
+        &mut self,
+        descriptor: u64,
+        request: u64,
+        argument: u64,
+    ) -> Answer {
         let object = self.table.get(descriptor)?;
         match (request, &object.kind) {
             (FIONBIO, _) => {
-                object.flags = object.flags & !O_NONBLOCK | if self.guest.read_int(argument)? == 0 { 0 } else { O_NONBLOCK };
+                object.flags = object.flags & !O_NONBLOCK
+                    | if self.guest.read_int(argument)? == 0 { 0 } else { O_NONBLOCK };
                 Ok(0)
             }
-            (FIOCLEX | FIONCLEX, _) => self.control(descriptor, F_SETFD, (request == FIOCLEX).into()),
-            (FIONREAD, Kind::Pipe(pipe)) => {
-                Ok(self.guest.write(argument, &(pipe.unread.len() as u32).to_le_bytes()).map(|()| 0)?)
+            (FIOCLEX | FIONCLEX, _) => {
+                self.control(descriptor, F_SETFD, (request == FIOCLEX).into())
             }
-            (FIONREAD, &Kind::Socket(socket)) => self.put(argument, &(self.network.unread(socket) as u32).to_le_bytes()),
-            // Libraries write each line at once to a terminal. An operation that is printed late would get a wrong time.
+            (FIONREAD, Kind::Pipe(pipe)) => Ok(self
+                .guest
+                .write(argument, &(pipe.unread.len() as u32).to_le_bytes())
+                .map(|()| 0)?),
+            (FIONREAD, &Kind::Socket(socket)) => {
+                self.put(argument, &(self.network.unread(socket) as u32).to_le_bytes())
+            }
+            // Libraries write each line at once to a terminal. An operation that is printed late
+            // would get a wrong time.
             (TCGETS | TCGETS2, Kind::File(Node::Terminal(_))) => self.put(argument, &[0; 36]),
             (TCGETS | TCGETS2 | TIOCGWINSZ | TIOCGPGRP, _) => fail(Errno::ENOTTY),
             (FICLONE, _) => fail(Errno::EOPNOTSUPP),

@@ -1,4 +1,5 @@
-//! The made-up machine that a program sees: its numbers, limits, randomness, and the files that describe it.
+//! The made-up machine that a program sees: its numbers, limits, randomness, and the files that
+//! describe it.
 
 use std::fmt::Write as _;
 
@@ -30,26 +31,49 @@ impl Kernel {
                 self.put(a, fields.map(|field| format!("{field:\0<65}")).concat().as_bytes())
             }
             // Two cores, so that runtimes have threads that race.
-            SYS_sched_getaffinity => require(b >= 8, Errno::EINVAL).and_then(|()| self.put(c, &words(&[0b11]))).map(|_| 8),
+            SYS_sched_getaffinity => require(b >= 8, Errno::EINVAL)
+                .and_then(|()| self.put(c, &words(&[0b11])))
+                .map(|_| 8),
             SYS_getcpu => self.put(a, &[0; 4]).and_then(|_| self.put(b, &[0; 4])),
             SYS_sched_getparam => self.put(b, &[0; 4]),
             SYS_getpriority => Ok(20),
-            SYS_sched_yield | SYS_sched_setaffinity | SYS_sched_getscheduler | SYS_sched_setscheduler | SYS_setpriority => Ok(0),
+            SYS_sched_yield
+            | SYS_sched_setaffinity
+            | SYS_sched_getscheduler
+            | SYS_sched_setscheduler
+            | SYS_setpriority => Ok(0),
             SYS_sched_get_priority_min | SYS_sched_get_priority_max | SYS_getgroups => Ok(0),
             SYS_mlock | SYS_munlock | SYS_mlockall | SYS_munlockall | SYS_msync => Ok(0),
             SYS_capget => self.put(b, &[0; 24]),
             SYS_getrusage => self.put(b, &[0; size_of::<rusage>()]),
             SYS_times => self.put(a, &[0; size_of::<tms>()]).map(|_| self.now_ns / (SECOND / 100)),
-            SYS_sysinfo => {
-                self.put(a, &words(&[self.now_ns / SECOND, 0, 0, 0, MEMORY_BYTES, MEMORY_BYTES / 2, 0, 0, 0, 0, 1, 0, 0, 1]))
-            }
+            SYS_sysinfo => self.put(
+                a,
+                &words(&[
+                    self.now_ns / SECOND,
+                    0,
+                    0,
+                    0,
+                    MEMORY_BYTES,
+                    MEMORY_BYTES / 2,
+                    0,
+                    0,
+                    0,
+                    0,
+                    1,
+                    0,
+                    0,
+                    1,
+                ]),
+            ),
             SYS_getrlimit => self.change_limit(a as u32, 0, b),
             SYS_setrlimit => self.change_limit(a as u32, b, 0),
             SYS_prlimit64 => self.change_limit(b as u32, c, d),
             SYS_prctl => match a as i32 {
                 PR_SET_NAME | PR_GET_NAME => self.pass_on(),
                 PR_GET_AUXV | PR_SET_VMA => fail(Errno::EINVAL),
-                PR_SET_THP_DISABLE | PR_GET_THP_DISABLE | PR_SET_DUMPABLE | PR_SET_PDEATHSIG | PR_SET_TIMERSLACK => Ok(0),
+                PR_SET_THP_DISABLE | PR_GET_THP_DISABLE | PR_SET_DUMPABLE | PR_SET_PDEATHSIG
+                | PR_SET_TIMERSLACK => Ok(0),
                 PR_CAPBSET_READ => require(b <= 40, Errno::EINVAL).map(|()| 1),
                 option => self.unsupported(format_args!("with the option {option}")),
             },
@@ -93,7 +117,11 @@ impl Kernel {
                 for node in 1..=self.network.nodes {
                     let _ = writeln!(hosts, "{} {} nodes", address_of(node), name_of(node));
                 }
-                if self.host.starts_with("client") { format!("{hosts}{} {}\n", self.network.address, self.host) } else { hosts }
+                if self.host.starts_with("client") {
+                    format!("{hosts}{} {}\n", self.network.address, self.host)
+                } else {
+                    hosts
+                }
             }
             "/etc/hostname" | "/proc/sys/kernel/hostname" => format!("{}\n", self.host),
             "/etc/host.conf" => "multi on\n".to_owned(),
@@ -101,10 +129,16 @@ impl Kernel {
             "/etc/resolv.conf" => String::new(),
             "/etc/passwd" => format!("squall:x:{USER}:{USER}::{HOME}:/bin/sh\n"),
             "/etc/group" => format!("squall:x:{USER}:\n"),
-            "/sys/devices/system/cpu/online" | "/sys/devices/system/cpu/possible" => "0-1\n".to_owned(),
+            "/sys/devices/system/cpu/online" | "/sys/devices/system/cpu/possible" => {
+                "0-1\n".to_owned()
+            }
             "/proc/cpuinfo" => "processor\t: 0\n\nprocessor\t: 1\n\n".to_owned(),
             "/proc/meminfo" => {
-                format!("MemTotal: {} kB\nMemFree: {1} kB\nMemAvailable: {1} kB\n", MEMORY_BYTES >> 10, MEMORY_BYTES >> 11)
+                format!(
+                    "MemTotal: {} kB\nMemFree: {1} kB\nMemAvailable: {1} kB\n",
+                    MEMORY_BYTES >> 10,
+                    MEMORY_BYTES >> 11
+                )
             }
             "/proc/self/maps" => self.guest.stack_mapping(),
             "/proc/self/auxv" => return Some(self.guest.auxiliary_vector()),

@@ -8,7 +8,8 @@
 //!   waits
 //! ```
 //!
-//! Each arrow is one step of a drawn thread, and a thread may be stalled before each. Not here: ptrace ([`crate::tracer`]).
+//! Each arrow is one step of a drawn thread, and a thread may be stalled before each. Not here:
+//! ptrace ([`crate::tracer`]).
 //! Read next: `calls`, the table of all calls.
 
 mod calls;
@@ -45,8 +46,8 @@ pub(crate) const MS: u64 = 1_000_000;
 pub(crate) const SECOND: u64 = 1_000 * MS;
 pub(crate) const NEVER: u64 = u64::MAX;
 
-/// The calls that a process makes at one instant. It then rests, and the longer the more often it has done so without waiting. So
-/// a busy loop lets time pass, and costs little.
+/// The calls that a process makes at one instant. It then rests, and the longer the more often it
+/// has done so without waiting. So a busy loop lets time pass, and costs little.
 const SLICE_CALLS: u32 = 64;
 const REST_NS: u64 = 50_000;
 const REST_NS_MAX: u64 = 10 * MS;
@@ -54,7 +55,8 @@ const REST_NS_MAX: u64 = 10 * MS;
 /// So many calls for real files take no time. They differ with the libraries of a machine.
 const FREE_CALLS: u32 = 50_000;
 
-/// A process draws one of these: one step in so many is stalled, for at most this time. A random order alone finds few races.
+/// A process draws one of these: one step in so many is stalled, for at most this time. A random
+/// order alone finds few races.
 const STALLS: [(u64, u64); 5] = [(0, 0), (0, 0), (200, 50 * MS), (40, 10 * MS), (8, MS)];
 
 /// And one of these: a thread continues for so many steps on average, before the next one is drawn.
@@ -153,7 +155,8 @@ pub(crate) struct Kernel {
     call: Call,
     spawned: usize,
     steps: u64,
-    /// The order of threads, and the program's own randomness. They are apart, so that one does not shift the other.
+    /// The order of threads, and the program's own randomness. They are apart, so that one does not
+    /// shift the other.
     request: Stream,
     randomness: Stream,
     jitter: Stream,
@@ -161,7 +164,8 @@ pub(crate) struct Kernel {
     turn_steps: u64,
     stalls: (u64, u64),
     calm_from_ns: u64,
-    /// The slices since all threads have waited, the calls left in the present one, and the end of the rest after it.
+    /// The slices since all threads have waited, the calls left in the present one, and the end of
+    /// the rest after it.
     slices: u64,
     budget: u32,
     rests_until_ns: u64,
@@ -192,7 +196,8 @@ impl Kernel {
         let [mut request, mut randomness, jitter, ports] =
             [0, 1, 2, 3].map(|n| Entropy::new(start.entropy).stream(Owner::Boot, n));
         let mut kernel = Self {
-            guest: Guest::start(&command, [randomness.u64(), randomness.u64()]).map_err(Exit::Unsupported)?,
+            guest: Guest::start(&command, [randomness.u64(), randomness.u64()])
+                .map_err(Exit::Unsupported)?,
             command,
             host: start.host,
             pid: randomness.between(1_000, 999_999),
@@ -231,7 +236,13 @@ impl Kernel {
 
     /// The next time at which [`Self::run`] has work without an input.
     pub fn deadline_ns(&self) -> u64 {
-        let of_threads = self.threads.values().map(|thread| thread.ready_ns).min().unwrap_or(NEVER).max(self.rests_until_ns);
+        let of_threads = self
+            .threads
+            .values()
+            .map(|thread| thread.ready_ns)
+            .min()
+            .unwrap_or(NEVER)
+            .max(self.rests_until_ns);
         of_threads.min(self.network.deadline_ns()).min(self.timers_deadline_ns())
     }
 
@@ -282,12 +293,22 @@ impl Kernel {
     }
 
     fn pick(&mut self) -> Option<usize> {
-        let continues = self.threads.get(&self.current).is_some_and(|thread| thread.ready_ns <= self.now_ns);
+        let continues =
+            self.threads.get(&self.current).is_some_and(|thread| thread.ready_ns <= self.now_ns);
         if continues && (self.threads.len() == 1 || self.request.below(self.turn_steps) > 0) {
             return Some(self.current);
         }
-        let ready = Vec::from_iter(self.threads.iter().filter(|(_, it)| it.ready_ns <= self.now_ns).map(|(number, _)| *number));
-        if ready.len() > 1 { Some(ready[self.request.below(ready.len() as u64) as usize]) } else { ready.first().copied() }
+        let ready = Vec::from_iter(
+            self.threads
+                .iter()
+                .filter(|(_, it)| it.ready_ns <= self.now_ns)
+                .map(|(number, _)| *number),
+        );
+        if ready.len() > 1 {
+            Some(ready[self.request.below(ready.len() as u64) as usize])
+        } else {
+            ready.first().copied()
+        }
     }
 
     fn try_call(&mut self) -> Result<(), Exit> {
@@ -306,9 +327,11 @@ impl Kernel {
         self.end_disk_turn();
         self.thread().result = Some(result);
         self.may_stall();
-        // The disk does one thing at a time. So a sync returns late, and other threads can write what it has not covered.
+        // The disk does one thing at a time. So a sync returns late, and other threads can write
+        // what it has not covered.
         if matches!(self.call.number, SYS_fsync | SYS_fdatasync) && self.threads.len() > 1 {
-            let late_ns = self.now_ns + self.request.below((self.now_ns - self.call.began_ns).min(LATE_SYNC_NS_MAX));
+            let late_ns = self.now_ns
+                + self.request.below((self.now_ns - self.call.began_ns).min(LATE_SYNC_NS_MAX));
             self.thread().ready_ns = self.thread().ready_ns.max(late_ns);
         }
         Ok(())
@@ -324,7 +347,8 @@ impl Kernel {
         for _ in 0..256 {
             match self.guest.resume(self.current, result)? {
                 Stop::Call(number, arguments) => {
-                    self.call = Call { number, arguments, began_ns: self.now_ns, ..Call::default() };
+                    self.call =
+                        Call { number, arguments, began_ns: self.now_ns, ..Call::default() };
                     result = None;
                     if !self.is_private() {
                         break;
@@ -350,7 +374,11 @@ impl Kernel {
     fn may_stall(&mut self) {
         self.thread().wake();
         let (one_in, longest_ns) = self.stalls;
-        if one_in > 0 && self.threads.len() > 1 && self.now_ns < self.calm_from_ns && self.request.below(one_in) == 0 {
+        if one_in > 0
+            && self.threads.len() > 1
+            && self.now_ns < self.calm_from_ns
+            && self.request.below(one_in) == 0
+        {
             self.thread().ready_ns = self.now_ns + self.request.below(longest_ns);
         }
     }
@@ -391,10 +419,16 @@ impl Kernel {
         let mut counts = BTreeMap::<_, u64>::new();
         for thread in self.threads.values() {
             *counts
-                .entry(thread.wait.map_or("running".to_owned(), |_| format!("in {}", names::of(thread.call.number))))
+                .entry(thread.wait.map_or("running".to_owned(), |_| {
+                    format!("in {}", names::of(thread.call.number))
+                }))
                 .or_default() += 1;
         }
-        format!("has threads: {}", Vec::from_iter(counts.iter().map(|(state, count)| format!("{count} {state}"))).join(", "))
+        format!(
+            "has threads: {}",
+            Vec::from_iter(counts.iter().map(|(state, count)| format!("{count} {state}")))
+                .join(", ")
+        )
     }
 
     /// See [`Guest::release`].

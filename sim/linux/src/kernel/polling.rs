@@ -11,7 +11,8 @@ use crate::tracer::field;
 /// The events that nobody needs to ask for.
 const ALWAYS: i32 = EPOLLERR | EPOLLHUP;
 
-/// The number of times that an object has got input, and room for output. Edge-triggered interests compare them.
+/// The number of times that an object has got input, and room for output. Edge-triggered interests
+/// compare them.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Edges {
     pub input: u64,
@@ -49,7 +50,9 @@ impl Kernel {
         let events = match &object.kind {
             Kind::File(_) => EPOLLIN | EPOLLOUT,
             Kind::Socket(socket) => self.network.readiness(*socket, &mut edges),
-            Kind::Counter { value, .. } => when(*value > 0, EPOLLIN) | when(*value < u64::MAX - 1, EPOLLOUT),
+            Kind::Counter { value, .. } => {
+                when(*value > 0, EPOLLIN) | when(*value < u64::MAX - 1, EPOLLOUT)
+            }
             Kind::Timer => when(self.table.timers[&id].expiries > 0, EPOLLIN),
             Kind::Epoll(_) => 0,
             Kind::Pipe(pipe) => {
@@ -57,11 +60,19 @@ impl Kernel {
                 let has_room = peer.is_none_or(|peer| peer.unread.len() + PIPE_BUF <= PIPE_BYTES);
                 when(!pipe.unread.is_empty(), EPOLLIN)
                     | when(access != O_RDONLY && has_room, EPOLLOUT)
-                    | when(access == O_RDWR && peer.is_none_or(|peer| peer.is_shut), EPOLLIN | EPOLLRDHUP)
+                    | when(
+                        access == O_RDWR && peer.is_none_or(|peer| peer.is_shut),
+                        EPOLLIN | EPOLLRDHUP,
+                    )
                     | when(peer.is_none(), if access == O_WRONLY { EPOLLERR } else { EPOLLHUP })
             }
         };
-        Some((events | when(events & EPOLLIN != 0, EPOLLRDNORM) | when(events & EPOLLOUT != 0, EPOLLWRNORM), edges))
+        Some((
+            events
+                | when(events & EPOLLIN != 0, EPOLLRDNORM)
+                | when(events & EPOLLOUT != 0, EPOLLWRNORM),
+            edges,
+        ))
     }
 
     /// The object of a descriptor for which a thread may wait.
@@ -82,18 +93,37 @@ impl Kernel {
     }
 
     fn interests(&mut self, epoll: u64) -> Answer<&mut Vec<Interest>> {
-        if let Kind::Epoll(interests) = &mut self.table.get(epoll)?.kind { Ok(interests) } else { fail(Errno::EINVAL) }
+        if let Kind::Epoll(interests) = &mut self.table.get(epoll)?.kind {
+            Ok(interests)
+        } else {
+            fail(Errno::EINVAL)
+        }
     }
 
-    pub(super) fn change_epoll(&mut self, epoll: u64, operation: i32, descriptor: u64, event: u64) -> Answer {
-        let event = if operation == EPOLL_CTL_DEL { vec![0; 12] } else { self.guest.read(event, 12)? };
+    pub(super) fn change_epoll(
+        &mut self,
+        epoll: u64,
+        operation: i32,
+        descriptor: u64,
+        event: u64,
+    ) -> Answer {
+        let event =
+            if operation == EPOLL_CTL_DEL { vec![0; 12] } else { self.guest.read(event, 12)? };
         require(self.table.id(epoll)? != self.table.id(descriptor)?, Errno::EINVAL)?;
         require(!matches!(self.table.get(descriptor)?.kind, Kind::File(_)), Errno::EPERM)?;
         let (object, descriptor) = (self.pollable(descriptor)?, descriptor as u32);
-        let new =
-            Interest { descriptor, object, events: field(&event, 0, 4) as i32 | ALWAYS, token: field(&event, 4, 8), seen: None };
+        let new = Interest {
+            descriptor,
+            object,
+            events: field(&event, 0, 4) as i32 | ALWAYS,
+            token: field(&event, 4, 8),
+            seen: None,
+        };
         let interests = self.interests(epoll)?;
-        match (operation, interests.iter().position(|it| (it.descriptor, it.object) == (descriptor, object))) {
+        match (
+            operation,
+            interests.iter().position(|it| (it.descriptor, it.object) == (descriptor, object)),
+        ) {
             (EPOLL_CTL_ADD, None) => interests.push(new),
             (EPOLL_CTL_ADD, Some(_)) => return fail(Errno::EEXIST),
             (EPOLL_CTL_MOD, Some(at)) => interests[at] = new,
@@ -105,9 +135,16 @@ impl Kernel {
         Ok(0)
     }
 
-    pub(super) fn wait_on_epoll(&mut self, epoll: u64, to: u64, most: i32, until_ns: u64) -> Answer {
+    pub(super) fn wait_on_epoll(
+        &mut self,
+        epoll: u64,
+        to: u64,
+        most: i32,
+        until_ns: u64,
+    ) -> Answer {
         require(most > 0, Errno::EINVAL)?;
-        let (mut interests, mut reported, mut bytes) = (std::mem::take(self.interests(epoll)?), Vec::new(), Vec::new());
+        let (mut interests, mut reported, mut bytes) =
+            (std::mem::take(self.interests(epoll)?), Vec::new(), Vec::new());
         interests.retain(|interest| {
             let Some((events, edges)) = self.readiness(interest.object) else { return false };
             let events = events & interest.events;
@@ -146,7 +183,9 @@ impl Kernel {
             let events = match field(entry, 0, 4) {
                 descriptor if (descriptor as i32) < 0 => 0,
                 descriptor if self.table.id(descriptor).is_err() => POLLNVAL,
-                descriptor => (self.events_of(descriptor)? & (field(entry, 4, 2) as i32 | ALWAYS)) as i16,
+                descriptor => {
+                    (self.events_of(descriptor)? & (field(entry, 4, 2) as i32 | ALWAYS)) as i16
+                }
             };
             entry[6..].copy_from_slice(&events.to_le_bytes());
             ready += u64::from(events != 0);
@@ -157,11 +196,24 @@ impl Kernel {
         self.put(at, &entries).map(|_| ready)
     }
 
-    pub(super) fn select(&mut self, count: u64, sets: [u64; 3], timeout: u64, unit_ns: u64) -> Answer {
+    pub(super) fn select(
+        &mut self,
+        count: u64,
+        sets: [u64; 3],
+        timeout: u64,
+        unit_ns: u64,
+    ) -> Answer {
         require(count as i32 >= 0, Errno::EINVAL)?;
-        let (count, until_ns) = (u64::from(count as u32).min(self.limit(RLIMIT_NOFILE)[0]), self.after(timeout, unit_ns)?);
+        let (count, until_ns) = (
+            u64::from(count as u32).min(self.limit(RLIMIT_NOFILE)[0]),
+            self.after(timeout, unit_ns)?,
+        );
         let (mut results, mut ready) = (Vec::new(), 0);
-        for (at, events) in sets.into_iter().zip([EPOLLIN | ALWAYS, EPOLLOUT | EPOLLERR, EPOLLPRI]).filter(|(at, _)| *at != 0) {
+        for (at, events) in sets
+            .into_iter()
+            .zip([EPOLLIN | ALWAYS, EPOLLOUT | EPOLLERR, EPOLLPRI])
+            .filter(|(at, _)| *at != 0)
+        {
             let asked = self.guest.read(at, count.div_ceil(8))?;
             let mut found = vec![0; asked.len()];
             for descriptor in (0..count as usize).filter(|it| asked[it / 8] >> (it % 8) & 1 == 1) {

@@ -1,4 +1,5 @@
-//! Reads and writes of any descriptor, with pipes, counters and the terminal. Not here: files and TCP.
+//! Reads and writes of any descriptor, with pipes, counters and the terminal. Not here: files and
+//! TCP.
 
 use bytes::{Buf as _, Bytes, BytesMut};
 use nix::errno::Errno;
@@ -90,16 +91,29 @@ pub(super) fn take(unread: &mut BytesMut, most: u64, flags: i32) -> Bytes {
 impl Kernel {
     pub(super) fn vectors(&self, address: u64, count: u64) -> Answer<Transfer> {
         require(count <= UIO_MAXIOV as u64, Errno::EINVAL)?;
-        let buffers = self.guest.read(address, 16 * count)?.chunks(16).map(|it| (field(it, 0, 8), field(it, 8, 8))).collect();
+        let buffers = self
+            .guest
+            .read(address, 16 * count)?
+            .chunks(16)
+            .map(|it| (field(it, 0, 8), field(it, 8, 8)))
+            .collect();
         Ok(Transfer { buffers, ..Transfer::default() })
     }
 
-    pub(super) fn flagged_vectors(&self, address: u64, count: u64, offset: u64, flags: u64) -> Answer<Transfer> {
-        let (mut transfer, flags) =
-            (self.vectors(address, count)?, self.flags(flags, RWF_DSYNC | RWF_SYNC | RWF_APPEND | RWF_NOWAIT)?);
+    pub(super) fn flagged_vectors(
+        &self,
+        address: u64,
+        count: u64,
+        offset: u64,
+        flags: u64,
+    ) -> Answer<Transfer> {
+        let (mut transfer, flags) = (
+            self.vectors(address, count)?,
+            self.flags(flags, RWF_DSYNC | RWF_SYNC | RWF_APPEND | RWF_NOWAIT)?,
+        );
         require(flags & RWF_NOWAIT == 0, Errno::EOPNOTSUPP)?;
-        transfer.file_flags =
-            if flags & RWF_APPEND == 0 { 0 } else { O_APPEND } | if flags & !RWF_APPEND == 0 { 0 } else { O_DSYNC };
+        transfer.file_flags = if flags & RWF_APPEND == 0 { 0 } else { O_APPEND }
+            | if flags & !RWF_APPEND == 0 { 0 } else { O_DSYNC };
         if offset == u64::MAX { Ok(transfer) } else { transfer.at(offset) }
     }
 
@@ -123,15 +137,27 @@ impl Kernel {
         Ok(self.call.done)
     }
 
-    /// Lets a call wait for its descriptor, if it may. `timeout` is the option of a socket that limits the wait.
-    pub(super) fn block(&mut self, descriptor: u64, message_flags: i32, timeout: i32) -> Answer<()> {
+    /// Lets a call wait for its descriptor, if it may. `timeout` is the option of a socket that
+    /// limits the wait.
+    pub(super) fn block(
+        &mut self,
+        descriptor: u64,
+        message_flags: i32,
+        timeout: i32,
+    ) -> Answer<()> {
         let object = self.table.get(descriptor)?;
         if object.flags & O_NONBLOCK != 0 || message_flags & MSG_DONTWAIT != 0 {
             return Ok(());
         }
-        let limit_ns =
-            if let Kind::Socket(socket) = object.kind { self.network.option(socket, (SOL_SOCKET, timeout)) } else { 0 };
-        self.wait_until(Wait::Change, if limit_ns == 0 { NEVER } else { self.call.began_ns.saturating_add(limit_ns) })
+        let limit_ns = if let Kind::Socket(socket) = object.kind {
+            self.network.option(socket, (SOL_SOCKET, timeout))
+        } else {
+            0
+        };
+        self.wait_until(
+            Wait::Change,
+            if limit_ns == 0 { NEVER } else { self.call.began_ns.saturating_add(limit_ns) },
+        )
     }
 
     /// The result of a transfer that cannot continue.
@@ -152,7 +178,10 @@ impl Kernel {
                 Err(Break::Error(error)) => return self.done_or(error),
                 bytes => {
                     let (before, done) = (self.call.done, self.scatter(transfer, &bytes?)?);
-                    if flags & (MSG_WAITALL | MSG_PEEK) != MSG_WAITALL || done == before || done == transfer.len() {
+                    if flags & (MSG_WAITALL | MSG_PEEK) != MSG_WAITALL
+                        || done == before
+                        || done == transfer.len()
+                    {
                         return Ok(done);
                     }
                 }
@@ -167,11 +196,16 @@ impl Kernel {
         let number = match &mut self.table.get(descriptor)?.kind {
             Kind::Socket(_) | Kind::Pipe(_) if most == 0 => return Ok(Bytes::new()),
             &mut Kind::Socket(socket) => {
-                return self.tcp_only(socket).and_then(|()| self.network.read(socket, most, flags, self.now_ns));
+                return self
+                    .tcp_only(socket)
+                    .and_then(|()| self.network.read(socket, most, flags, self.now_ns));
             }
             Kind::Pipe(pipe) => {
                 let (peer, bytes) = (pipe.peer, take(&mut pipe.unread, most, flags));
-                require(!bytes.is_empty() || self.pipe_end(peer).is_none_or(|peer| peer.is_shut), Errno::EAGAIN)?;
+                require(
+                    !bytes.is_empty() || self.pipe_end(peer).is_none_or(|peer| peer.is_shut),
+                    Errno::EAGAIN,
+                )?;
                 self.changed(peer, EPOLLOUT);
                 return Ok(bytes);
             }
@@ -180,7 +214,11 @@ impl Kernel {
                 *value -= taken;
                 taken
             }
-            Kind::Timer if most >= 8 => self.table.timers.get_mut(&id).map_or(0, |timer| std::mem::take(&mut timer.expiries)),
+            Kind::Timer if most >= 8 => self
+                .table
+                .timers
+                .get_mut(&id)
+                .map_or(0, |timer| std::mem::take(&mut timer.expiries)),
             _ => return fail(Errno::EINVAL),
         };
         require(number > 0, Errno::EAGAIN)?;
@@ -194,7 +232,9 @@ impl Kernel {
         let written = match object.kind {
             Kind::File(_) => return self.write_file(descriptor, transfer),
             _ if transfer.offset.is_some() => return fail(Errno::ESPIPE),
-            Kind::Counter { .. } if transfer.len() == 8 => self.add_to_counter(descriptor, transfer),
+            Kind::Counter { .. } if transfer.len() == 8 => {
+                self.add_to_counter(descriptor, transfer)
+            }
             Kind::Pipe(Pipe { is_shut: true, .. }) => fail(Errno::EPIPE),
             Kind::Pipe(Pipe { peer, .. }) => self.write_to_pipe(peer, transfer),
             Kind::Socket(socket) => self.write_to_socket(socket, transfer),
@@ -226,7 +266,9 @@ impl Kernel {
         let added = field(&self.gather(transfer, 8)?, 0, 8);
         require(added < u64::MAX, Errno::EINVAL)?;
         match &mut self.table.get(descriptor)?.kind {
-            Kind::Counter { value, .. } if value.saturating_add(added) < u64::MAX => *value += added,
+            Kind::Counter { value, .. } if value.saturating_add(added) < u64::MAX => {
+                *value += added
+            }
             _ => return Ok(0),
         }
         self.changed(self.table.id(descriptor)?, EPOLLIN);
@@ -241,7 +283,8 @@ impl Kernel {
     pub(super) fn pair(&mut self, to: u64, flags: [i32; 2]) -> Answer {
         self.free_descriptor(self.free_descriptor(0)? + 1)?;
         let (first, end) = (self.table.next, |peer| Kind::Pipe(Pipe { peer, ..Pipe::default() }));
-        let descriptors = self.install(end(first + 1), flags[0])? | self.install(end(first), flags[1])? << 32;
+        let descriptors =
+            self.install(end(first + 1), flags[0])? | self.install(end(first), flags[1])? << 32;
         self.put(to, &descriptors.to_le_bytes())
     }
 
@@ -256,7 +299,9 @@ impl Kernel {
             return Ok(0);
         }
         let bytes = self.gather(transfer, room)?;
-        if let Some(Kind::Pipe(pipe)) = self.table.objects.get_mut(&peer).map(|object| &mut object.kind) {
+        if let Some(Kind::Pipe(pipe)) =
+            self.table.objects.get_mut(&peer).map(|object| &mut object.kind)
+        {
             pipe.unread.extend_from_slice(&bytes);
         }
         self.changed(peer, EPOLLIN);
@@ -264,7 +309,9 @@ impl Kernel {
     }
 
     pub(super) fn print(&mut self, stream: usize, transfer: &Transfer) -> Answer {
-        let endless = |limit| Err(Break::Exit(Exit::Unsupported(format!("prints without end: more than {limit}"))));
+        let endless = |limit| {
+            Err(Break::Exit(Exit::Unsupported(format!("prints without end: more than {limit}"))))
+        };
         self.terminal.bytes += transfer.len() as usize;
         if self.terminal.bytes > PRINTED_BYTES_MAX {
             return endless(format!("{} MiB", PRINTED_BYTES_MAX >> 20));
@@ -288,7 +335,9 @@ impl Kernel {
         let line = std::mem::take(&mut self.terminal.begun[stream]);
         self.terminal.lines_in_a_row += 1;
         if !line.trim_ascii().is_empty() {
-            self.outputs.push(Output::Line(without_colours(&String::from_utf8_lossy(line.trim_ascii_end()))));
+            self.outputs.push(Output::Line(without_colours(&String::from_utf8_lossy(
+                line.trim_ascii_end(),
+            ))));
         }
     }
 
@@ -302,6 +351,8 @@ fn without_colours(line: &str) -> String {
     let first = parts.next();
     first
         .into_iter()
-        .chain(parts.map(|part| part.split_once(|c: char| c.is_ascii_alphabetic()).map_or("", |(_, rest)| rest)))
+        .chain(parts.map(|part| {
+            part.split_once(|c: char| c.is_ascii_alphabetic()).map_or("", |(_, rest)| rest)
+        }))
         .collect()
 }

@@ -17,13 +17,18 @@ pub(super) struct Timer {
 }
 
 impl Timer {
-    pub const OFF: Self = Self { clock: CLOCK_MONOTONIC as u64, due_ns: NEVER, period_ns: 0, expiries: 0 };
+    pub const OFF: Self =
+        Self { clock: CLOCK_MONOTONIC as u64, due_ns: NEVER, period_ns: 0, expiries: 0 };
 
     /// Returns whether it has expired again.
     fn fire(&mut self, now_ns: u64) -> bool {
         let Some(late_ns) = now_ns.checked_sub(self.due_ns) else { return false };
         let count = 1 + late_ns.checked_div(self.period_ns).unwrap_or(0);
-        self.due_ns = if self.period_ns == 0 { NEVER } else { self.due_ns.saturating_add(count * self.period_ns) };
+        self.due_ns = if self.period_ns == 0 {
+            NEVER
+        } else {
+            self.due_ns.saturating_add(count * self.period_ns)
+        };
         self.expiries += count;
         true
     }
@@ -37,7 +42,10 @@ impl Kernel {
     /// Moves the wall clock. Waits for a time on it begin again.
     pub fn step_wall_clock(&mut self, by_ns: i64) {
         self.wall_offset_ns = self.wall_offset_ns.saturating_add_signed(by_ns);
-        self.threads.values_mut().filter(|thread| thread.wait.is_some()).for_each(|thread| thread.ready_ns = 0);
+        self.threads
+            .values_mut()
+            .filter(|thread| thread.wait.is_some())
+            .for_each(|thread| thread.ready_ns = 0);
     }
 
     /// The difference of a clock from the monotonic one. The clocks of CPU time equal that.
@@ -96,13 +104,18 @@ impl Kernel {
     }
 
     pub(super) fn sleep(&self, clock: u64, flags: u64, time: u64) -> Answer {
-        let until_ns = if self.flags(flags, TIMER_ABSTIME)? == 0 { self.after(time, 1)? } else { self.at(clock, time)? };
+        let until_ns = if self.flags(flags, TIMER_ABSTIME)? == 0 {
+            self.after(time, 1)?
+        } else {
+            self.at(clock, time)?
+        };
         self.wait_until(Wait::Time, until_ns).map(|()| 0)
     }
 
     pub(super) fn new_timer(&mut self, clock: u64, flags: u64) -> Answer {
         self.offset_ns(clock)?;
-        let descriptor = self.install(Kind::Timer, O_RDWR | self.flags(flags, O_CLOEXEC | O_NONBLOCK)?)?;
+        let descriptor =
+            self.install(Kind::Timer, O_RDWR | self.flags(flags, O_CLOEXEC | O_NONBLOCK)?)?;
         self.table.timers.insert(self.table.id(descriptor)?, Timer { clock, ..Timer::OFF });
         Ok(descriptor)
     }
@@ -126,11 +139,20 @@ impl Kernel {
 
     pub(super) fn set_alarm(&mut self, seconds: u32) -> u64 {
         let due_ns = if seconds == 0 { NEVER } else { self.now_ns + u64::from(seconds) * SECOND };
-        std::mem::replace(&mut self.alarm, Timer { due_ns, ..Timer::OFF }).left_ns(self.now_ns).div_ceil(SECOND)
+        std::mem::replace(&mut self.alarm, Timer { due_ns, ..Timer::OFF })
+            .left_ns(self.now_ns)
+            .div_ceil(SECOND)
     }
 
-    /// Returns the timer that `new` describes, and describes the present one at `old`. Both have a period, and then a time.
-    fn exchange(&self, timer: Timer, flags: i32, [new, old]: [u64; 2], unit_ns: u64) -> Answer<Timer> {
+    /// Returns the timer that `new` describes, and describes the present one at `old`. Both have a
+    /// period, and then a time.
+    fn exchange(
+        &self,
+        timer: Timer,
+        flags: i32,
+        [new, old]: [u64; 2],
+        unit_ns: u64,
+    ) -> Answer<Timer> {
         let mut next = timer;
         if new != 0 {
             (next.period_ns, next.expiries) = (self.span_ns(new, unit_ns)?, 0);
@@ -158,7 +180,12 @@ impl Kernel {
         if self.alarm.fire(self.now_ns) {
             self.signal(None, SIGALRM);
         }
-        for id in Vec::from_iter(self.table.timers.iter_mut().filter_map(|(id, timer)| timer.fire(self.now_ns).then_some(*id))) {
+        for id in Vec::from_iter(
+            self.table
+                .timers
+                .iter_mut()
+                .filter_map(|(id, timer)| timer.fire(self.now_ns).then_some(*id)),
+        ) {
             self.changed(id, EPOLLIN);
         }
     }

@@ -24,7 +24,8 @@ pub(crate) fn words(fields: &[u64]) -> Vec<u8> {
 
 impl Guest {
     pub fn read(&self, at: u64, len: u64) -> Result<Vec<u8>, Errno> {
-        let (mut bytes, theirs) = (vec![0; len as usize], RemoteIoVec { base: at as usize, len: len as usize });
+        let (mut bytes, theirs) =
+            (vec![0; len as usize], RemoteIoVec { base: at as usize, len: len as usize });
         let read = process_vm_readv(self.pid, &mut [IoSliceMut::new(&mut bytes)], &[theirs])?;
         if read == bytes.len() { Ok(bytes) } else { Err(Errno::EFAULT) }
     }
@@ -38,7 +39,8 @@ impl Guest {
         Ok(field(&self.read(at, 4)?, 0, 4) as i32)
     }
 
-    /// Reads up to a zero. It goes in pieces that end with their page, because the next page may not exist.
+    /// Reads up to a zero. It goes in pieces that end with their page, because the next page may
+    /// not exist.
     pub fn read_text(&self, mut at: u64) -> Result<Vec<u8>, Errno> {
         let mut text = Vec::new();
         while text.len() < nix::libc::PATH_MAX as usize {
@@ -53,14 +55,20 @@ impl Guest {
     }
 
     pub fn write(&self, at: u64, bytes: &[u8]) -> Result<(), Errno> {
-        let written =
-            process_vm_writev(self.pid, &[IoSlice::new(bytes)], &[RemoteIoVec { base: at as usize, len: bytes.len() }])?;
+        let written = process_vm_writev(
+            self.pid,
+            &[IoSlice::new(bytes)],
+            &[RemoteIoVec { base: at as usize, len: bytes.len() }],
+        )?;
         if written == bytes.len() { Ok(()) } else { Err(Errno::EFAULT) }
     }
 
     /// Writes even to memory that the child may only read.
     pub fn patch(&self, at: u64, bytes: &[u8]) -> Result<(), Errno> {
-        self.memory.as_ref().and_then(|memory| memory.write_all_at(bytes, at).ok()).ok_or(Errno::EACCES)
+        self.memory
+            .as_ref()
+            .and_then(|memory| memory.write_all_at(bytes, at).ok())
+            .ok_or(Errno::EACCES)
     }
 
     /// The auxiliary vector that Linux gave to the child.
@@ -80,14 +88,17 @@ impl Guest {
     /// An address of code, as the command that names its function.
     pub(super) fn place_of(&self, address: u64) -> String {
         let mappings = self.mappings();
-        let mut files = mappings
-            .lines()
-            .filter_map(|line| Some((u64::from_str_radix(line.split('-').next()?, 16).ok()?, &line[line.find('/')?..])));
+        let mut files = mappings.lines().filter_map(|line| {
+            Some((u64::from_str_radix(line.split('-').next()?, 16).ok()?, &line[line.find('/')?..]))
+        });
         let file = files.clone().rfind(|(start, _)| *start <= address).map(|(_, file)| file);
         // Only an executable with fixed addresses has low ones.
         match files.find(|(_, other)| Some(*other) == file) {
             Some((base, file)) => {
-                format!("`addr2line -Cfe {file} {:#x}`", if base > u32::MAX.into() { address - base } else { address })
+                format!(
+                    "`addr2line -Cfe {file} {:#x}`",
+                    if base > u32::MAX.into() { address - base } else { address }
+                )
             }
             None => format!("{address:#x}"),
         }

@@ -1,6 +1,8 @@
-//! A real child process, whose threads stop at each system call. Only this module knows ptrace and the registers of x86-64.
+//! A real child process, whose threads stop at each system call. Only this module knows ptrace and
+//! the registers of x86-64.
 //!
-//! Not here: the meaning of calls ([`crate::kernel`]). Read next: `start`, `memory`, `vdso`, `watch`.
+//! Not here: the meaning of calls ([`crate::kernel`]). Read next: `start`, `memory`, `vdso`,
+//! `watch`.
 
 mod memory;
 mod start;
@@ -69,7 +71,10 @@ struct Thread {
 
 impl From<Errno> for Exit {
     fn from(error: Errno) -> Self {
-        Self::Unsupported(format!("cannot be traced any further ({error}); was it killed from outside, or for lack of memory?"))
+        Self::Unsupported(format!(
+            "cannot be traced any further ({error}); was it killed from outside, or for lack of \
+             memory?"
+        ))
     }
 }
 
@@ -103,21 +108,43 @@ impl Guest {
             ptrace::cont(id, signal.take())?;
             let status = self.wait(id)?;
             let r = ptrace::getregs(id)?;
-            *self.thread(thread) = Thread { id, registers: r, is_at_entry: matches!(status, WaitStatus::PtraceEvent(..)) };
+            *self.thread(thread) = Thread {
+                id,
+                registers: r,
+                is_at_entry: matches!(status, WaitStatus::PtraceEvent(..)),
+            };
             match status {
                 WaitStatus::PtraceEvent(_, _, libc::PTRACE_EVENT_SECCOMP) => {
-                    return Ok(Stop::Call(r.orig_rax as i64, [r.rdi, r.rsi, r.rdx, r.r10, r.r8, r.r9]));
+                    return Ok(Stop::Call(
+                        r.orig_rax as i64,
+                        [r.rdi, r.rsi, r.rdx, r.r10, r.r8, r.r9],
+                    ));
                 }
-                WaitStatus::PtraceEvent(_, _, libc::PTRACE_EVENT_EXIT) => return Err(Errno::ESRCH.into()),
+                WaitStatus::PtraceEvent(_, _, libc::PTRACE_EVENT_EXIT) => {
+                    return Err(Errno::ESRCH.into());
+                }
                 WaitStatus::Stopped(_, Signal::SIGSTOP) if self.watched.has_spun() => {
                     let (seconds, at) = (watch::LIMIT_SECONDS, self.place_of(r.rip));
-                    let what = format!("has computed for {seconds} s without a system call, in thread {thread} at {at}");
-                    return Err(Exit::Unsupported(what + ": an endless loop, or a spin lock that never yields"));
+                    let what = format!(
+                        "has computed for {seconds} s without a system call, in thread {thread} at \
+                         {at}"
+                    );
+                    return Err(Exit::Unsupported(
+                        what + ": an endless loop, or a spin lock that never yields",
+                    ));
                 }
-                WaitStatus::Stopped(_, Signal::SIGSEGV) if self.cycles_instruction(r.rip).is_some() => return Ok(Stop::Cycles),
+                WaitStatus::Stopped(_, Signal::SIGSEGV)
+                    if self.cycles_instruction(r.rip).is_some() =>
+                {
+                    return Ok(Stop::Cycles);
+                }
                 // Only `kill` from outside has this code. Such a signal is no part of the run.
                 WaitStatus::Stopped(..) if ptrace::getsiginfo(id)?.si_code == libc::SI_USER => {}
-                WaitStatus::Stopped(_, it) if self.masks(thread)?.caught >> (it as u32 - 1) & 1 == 1 => signal = Some(it),
+                WaitStatus::Stopped(_, it)
+                    if self.masks(thread)?.caught >> (it as u32 - 1) & 1 == 1 =>
+                {
+                    signal = Some(it)
+                }
                 WaitStatus::Stopped(_, it) => return Err(Exit::Signal(it as i32)),
                 _ => {}
             }
@@ -133,18 +160,22 @@ impl Guest {
         }
     }
 
-    /// Carries out the instruction of [`Stop::Cycles`]. Returns the result with which the thread resumes.
+    /// Carries out the instruction of [`Stop::Cycles`]. Returns the result with which the thread
+    /// resumes.
     pub fn count_cycles(&mut self, thread: usize, cycles: u64) -> i64 {
-        let length = self.cycles_instruction(self.threads[&thread].registers.rip).unwrap_or_default();
+        let length =
+            self.cycles_instruction(self.threads[&thread].registers.rip).unwrap_or_default();
         let r = &mut self.thread(thread).registers;
         (r.rdx, r.rip, r.rcx) = (cycles >> 32, r.rip + length, if length == 3 { 0 } else { r.rcx });
         i64::from(cycles as u32)
     }
 
-    /// Lets Linux carry out a call in a stopped thread, in place of its own. The thread must then resume with a result.
+    /// Lets Linux carry out a call in a stopped thread, in place of its own. The thread must then
+    /// resume with a result.
     pub fn call(&mut self, thread: usize, number: i64, arguments: &[u64]) -> Result<i64, Errno> {
         let Thread { id, registers: mut r, is_at_entry } = *self.thread(thread);
-        [r.rdi, r.rsi, r.rdx, r.r10, r.r8, r.r9] = std::array::from_fn(|at| arguments.get(at).copied().unwrap_or(0));
+        [r.rdi, r.rsi, r.rdx, r.r10, r.r8, r.r9] =
+            std::array::from_fn(|at| arguments.get(at).copied().unwrap_or(0));
         if is_at_entry {
             r.orig_rax = number as u64;
         } else {
@@ -174,11 +205,13 @@ impl Guest {
     pub fn spawn(&mut self, parent: usize, new: usize, arguments: &[u64]) -> Result<(), Errno> {
         let id = Pid::from_raw(succeeded(self.call(parent, libc::SYS_clone, arguments)?)? as i32);
         self.wait(id)?;
-        self.threads.insert(new, Thread { id, registers: ptrace::getregs(id)?, is_at_entry: false });
+        self.threads
+            .insert(new, Thread { id, registers: ptrace::getregs(id)?, is_at_entry: false });
         Ok(())
     }
 
-    /// Carries out an `exit`. The first thread only stays stopped, because the process is known by its number.
+    /// Carries out an `exit`. The first thread only stays stopped, because the process is known by
+    /// its number.
     pub fn end(&mut self, thread: usize) {
         if thread != MAIN
             && let Some(Thread { id, .. }) = self.threads.remove(&thread)
@@ -188,10 +221,13 @@ impl Guest {
     }
 
     pub fn masks(&self, thread: usize) -> Result<Masks, Errno> {
-        let status = std::fs::read_to_string(format!("/proc/{}/status", self.threads[&thread].id)).map_err(|_| Errno::ESRCH)?;
+        let status = std::fs::read_to_string(format!("/proc/{}/status", self.threads[&thread].id))
+            .map_err(|_| Errno::ESRCH)?;
         let mask = |name| {
             let digits = status.lines().find_map(|line| line.strip_prefix(name));
-            digits.and_then(|digits: &str| u64::from_str_radix(digits.trim(), 16).ok()).ok_or(Errno::ESRCH)
+            digits
+                .and_then(|digits: &str| u64::from_str_radix(digits.trim(), 16).ok())
+                .ok_or(Errno::ESRCH)
         };
         Ok(Masks { blocked: mask("SigBlk:")?, ignored: mask("SigIgn:")?, caught: mask("SigCgt:")? })
     }
@@ -200,7 +236,12 @@ impl Guest {
     pub fn raise(&mut self, thread: usize, signal: i32, info: &[u8]) -> Result<(), Errno> {
         self.write(SCRATCH, info)?;
         let [process, id] = [self.pid, self.threads[&thread].id].map(|id| id.as_raw() as u64);
-        succeeded(self.call(thread, libc::SYS_rt_tgsigqueueinfo, &[process, id, signal as u64, SCRATCH])?).map(drop)
+        succeeded(self.call(
+            thread,
+            libc::SYS_rt_tgsigqueueinfo,
+            &[process, id, signal as u64, SCRATCH],
+        )?)
+        .map(drop)
     }
 
     /// Opens a real file in the child, for reading.
@@ -209,7 +250,8 @@ impl Guest {
         succeeded(self.call(thread, libc::SYS_open, &[SCRATCH])?)
     }
 
-    /// Stops the process and lets go of it, so that a debugger can attach. Its filter stays, so all its further calls fail.
+    /// Stops the process and lets go of it, so that a debugger can attach. Its filter stays, so all
+    /// its further calls fail.
     pub fn release(&mut self) -> Result<i32, Errno> {
         self.call(MAIN, libc::SYS_prctl, &[libc::PR_SET_PTRACER as u64, u64::MAX])?;
         for Thread { id, registers, .. } in self.threads.values() {
@@ -221,7 +263,9 @@ impl Guest {
             ptrace::cont(self.pid, signal)?;
             self.wait(self.pid)?;
         }
-        std::mem::take(&mut self.threads).values().try_for_each(|thread| ptrace::detach(thread.id, None))?;
+        std::mem::take(&mut self.threads)
+            .values()
+            .try_for_each(|thread| ptrace::detach(thread.id, None))?;
         Ok(self.pid.as_raw())
     }
 }
@@ -231,7 +275,10 @@ impl Drop for Guest {
         squall_core::runner::cpu::add_child(self.watched.end());
         let _ = kill(self.pid, Signal::SIGKILL);
         // The first thread ends only after all others.
-        self.threads.values().filter(|thread| thread.id != self.pid).for_each(|thread| reap(thread.id));
+        self.threads
+            .values()
+            .filter(|thread| thread.id != self.pid)
+            .for_each(|thread| reap(thread.id));
         reap(self.pid);
     }
 }

@@ -1,14 +1,16 @@
 //! The clock that a child reads without a call.
 //!
-//! Its private copy of the vDSO gets another `clock_gettime`, and loses all other functions. To hide the whole vDSO would not be
-//! enough, because some libraries ask Linux for it. [`PAGE`] has the monotonic time, the wall time, and the number of readings.
-//! Each reading adds a nanosecond, so that no two are equal.
+//! Its private copy of the vDSO gets another `clock_gettime`, and loses all other functions. To
+//! hide the whole vDSO would not be enough, because some libraries ask Linux for it. [`PAGE`] has
+//! the monotonic time, the wall time, and the number of readings. Each reading adds a nanosecond,
+//! so that no two are equal.
 
 use nix::errno::Errno;
 
 use super::{Guest, PAGE, field, words};
 
-/// The function, after `mov r8, PAGE`. Each 256th reading is a call, so that a thread which spins on the clock gives way.
+/// The function, after `mov r8, PAGE`. Each 256th reading is a call, so that a thread which spins
+/// on the clock gives way.
 const CODE: [&[u8]; 21] = [
     &[0x49, 0xff, 0x40, 0x10],       // inc qword [r8 + 16]
     &[0x49, 0x8b, 0x40, 0x10],       // mov rax, [r8 + 16]
@@ -56,13 +58,20 @@ impl Guest {
         let elf = self.read(base, (table + count * SECTION_BYTES) as u64)?;
         let number = |at, len| field(&elf, at, len) as usize;
         let (section, offset) = (|n| table + n * SECTION_BYTES, |section| number(section + 24, 8));
-        let symbols = (0..count).map(section).find(|it| number(it + 4, 4) == SHT_DYNSYM).ok_or(Errno::ENOENT)?;
-        let text = (0..count).map(section).find(|it| number(it + 8, 8) & SHF_EXECINSTR != 0).ok_or(Errno::ENOENT)?;
+        let symbols = (0..count)
+            .map(section)
+            .find(|it| number(it + 4, 4) == SHT_DYNSYM)
+            .ok_or(Errno::ENOENT)?;
+        let text = (0..count)
+            .map(section)
+            .find(|it| number(it + 8, 8) & SHF_EXECINSTR != 0)
+            .ok_or(Errno::ENOENT)?;
         let (text, names) = (offset(text) as u64, offset(section(number(symbols + 40, 4))));
         let code = [&[0x49, 0xb8][..], &PAGE.to_le_bytes(), &CODE.concat()].concat();
         self.patch(base + text, &code)?;
         self.gate = base + text + code.len() as u64 - 3;
-        let symbols = (offset(symbols)..offset(symbols) + number(symbols + 32, 8)).step_by(SYMBOL_BYTES);
+        let symbols =
+            (offset(symbols)..offset(symbols) + number(symbols + 32, 8)).step_by(SYMBOL_BYTES);
         symbols.filter(|symbol| elf[symbol + 4] & 15 == STT_FUNC).try_for_each(|symbol| {
             // The one function gets its new address, and all others get the empty name.
             match elf[names + number(symbol, 4)..].starts_with(b"__vdso_clock_gettime\0") {

@@ -1,4 +1,5 @@
-//! The real processor of a child: its core, and the limit for a step without a call. No decision of a run depends on either.
+//! The real processor of a child: its core, and the limit for a step without a call. No decision of
+//! a run depends on either.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -85,10 +86,14 @@ impl Seen {
 }
 
 fn cpu_of(pid: Pid) -> Duration {
-    nix::time::clock_getcpuclockid(pid).and_then(nix::time::clock_gettime).map(Duration::from).unwrap_or_default()
+    nix::time::clock_getcpuclockid(pid)
+        .and_then(nix::time::clock_gettime)
+        .map(Duration::from)
+        .unwrap_or_default()
 }
 
-/// Keeps a thread and its new children on one core. They take turns, and to wake another core costs more than a call.
+/// Keeps a thread and its new children on one core. They take turns, and to wake another core costs
+/// more than a call.
 pub(super) struct Pinned(PhantomData<*const ()>);
 
 impl Pinned {
@@ -100,9 +105,12 @@ impl Pinned {
 }
 
 fn pin_to_free_core() -> Option<(usize, CpuSet)> {
-    let (allowed, present, mut one) = (sched_getaffinity(THIS_THREAD).ok()?, sched_getcpu().ok()?, CpuSet::new());
-    let (mut tracers, cores) = (lock(&TRACERS), (0..CpuSet::count()).filter(|core| allowed.is_set(*core) == Ok(true)));
-    let core = cores.min_by_key(|core| (tracers.get(core).copied().unwrap_or(0), *core != present))?;
+    let (allowed, present, mut one) =
+        (sched_getaffinity(THIS_THREAD).ok()?, sched_getcpu().ok()?, CpuSet::new());
+    let (mut tracers, cores) =
+        (lock(&TRACERS), (0..CpuSet::count()).filter(|core| allowed.is_set(*core) == Ok(true)));
+    let core =
+        cores.min_by_key(|core| (tracers.get(core).copied().unwrap_or(0), *core != present))?;
     one.set(core).and_then(|()| sched_setaffinity(THIS_THREAD, &one)).ok()?;
     *tracers.entry(core).or_default() += 1;
     Some((core, allowed))

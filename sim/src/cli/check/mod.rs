@@ -1,10 +1,10 @@
 //! `squall check`: judges recorded histories.
 //!
-//! Standard error gets a table with the verdict of each file. Below it, an explanation follows for each history without a
-//! valid order. `--json` prints all of it as one line on standard output ([`report`]), and `--html` draws it
-//! ([`crate::page::history`]).
-//! Not here: any work for each operation, because this crate is not optimised. `squall_checkers::format` reads, judges and
-//! writes the large parts of the JSON.
+//! Standard error gets a table with the verdict of each file. Below it, an explanation follows for
+//! each history without a valid order. `--json` prints all of it as one line on standard output
+//! ([`report`]), and `--html` draws it ([`crate::page::history`]).
+//! Not here: any work for each operation, because this crate is not optimised.
+//! `squall_checkers::format` reads, judges and writes the large parts of the JSON.
 
 mod report;
 
@@ -17,7 +17,9 @@ use indicatif::{ProgressBar, ProgressStyle};
 use squall_checkers::format::report::{IllegalJson, StartJson, count};
 use squall_checkers::format::{self, FailedCas, Order, ReadOptions, UntypedRun};
 use squall_checkers::history::Outcome;
-use squall_checkers::linearizability::{Explanation, Limit, Limits, Progress, Time, Verdict as Linearizability};
+use squall_checkers::linearizability::{
+    Explanation, Limit, Limits, Progress, Time, Verdict as Linearizability,
+};
 
 use self::report::{FileJson, Verdict};
 use super::arguments::Check;
@@ -31,7 +33,10 @@ const ORDERED_MAX: usize = 4_000_000;
 
 pub(super) fn check(arguments: &Check) -> Result<u8, Refused> {
     if arguments.html.is_some() && 1 < arguments.files.len() {
-        return Err(Refused(format!("--html: found {} files, expected one, because a page is about one", arguments.files.len())));
+        return Err(Refused(format!(
+            "--html: found {} files, expected one, because a page is about one",
+            arguments.files.len()
+        )));
     }
     let (mut files, mut room) = (Vec::new(), ORDERED_MAX);
     for file in &arguments.files {
@@ -55,7 +60,11 @@ pub(super) fn check(arguments: &Check) -> Result<u8, Refused> {
         output::json(&report::CheckJson::new(&judged))?;
     }
     let is_refused = judged.len() < files.len();
-    Ok(if is_refused { USAGE } else { Verdict::worst(judged.iter().map(|file| file.verdict)).code() })
+    Ok(if is_refused {
+        USAGE
+    } else {
+        Verdict::worst(judged.iter().map(|file| file.verdict)).code()
+    })
 }
 
 /// Judges each run in a file.
@@ -69,15 +78,20 @@ fn judge_file(file: &str, arguments: &Check) -> Result<Vec<FileJson>, Refused> {
         Some(model) => model.clone(),
         None => format::model_named(&bytes).ok_or_else(|| Refused(no_model(file)))?,
     };
-    let initial = arguments.initial.as_ref().map(|initial| Bytes::copy_from_slice(initial.as_bytes()));
+    let initial =
+        arguments.initial.as_ref().map(|initial| Bytes::copy_from_slice(initial.as_bytes()));
     let bar = progress(format!("reading {}", shown::name(file)));
     let one = One { file, model: &model, arguments, bar: &bar };
     let mut judged = Ok(Vec::new());
-    let read = format::read_untyped(&model, initial, file, bytes, &options, &mut |runs| judged = one.runs(runs));
+    let read = format::read_untyped(&model, initial, file, bytes, &options, &mut |runs| {
+        judged = one.runs(runs)
+    });
     bar.finish_and_clear();
     match read {
         Ok(()) => judged,
-        Err(format::ReadError::Model(unknown)) => Err(Refused(format!("{}: {unknown}", shown::name(file)))),
+        Err(format::ReadError::Model(unknown)) => {
+            Err(Refused(format!("{}: {unknown}", shown::name(file))))
+        }
         Err(format::ReadError::Format(wrong)) => Err(wrong.into()),
     }
 }
@@ -87,15 +101,22 @@ fn read_options(arguments: &Check) -> ReadOptions {
     let default = ReadOptions::default();
     ReadOptions {
         format: arguments.format,
-        failed_cas: if arguments.failed_cas_saw_another_value { FailedCas::SawAnotherValue } else { FailedCas::DidNotHappen },
+        failed_cas: if arguments.failed_cas_saw_another_value {
+            FailedCas::SawAnotherValue
+        } else {
+            FailedCas::DidNotHappen
+        },
         order: if arguments.order == "times" { Order::OfTimes } else { Order::OfLines },
-        memory_bytes: arguments.read_memory.map_or(default.memory_bytes, |mib| mib.saturating_mul(1 << 20)),
+        memory_bytes: arguments
+            .read_memory
+            .map_or(default.memory_bytes, |mib| mib.saturating_mul(1 << 20)),
     }
 }
 
 fn no_model(file: &str) -> String {
     format!(
-        "{}: found no --model, and no model in the file's meta line, expected one of: {} (kv for get, put, app and cas on keys)",
+        "{}: found no --model, and no model in the file's meta line, expected one of: {} (kv for \
+         get, put, app and cas on keys)",
         shown::name(file),
         format::MODELS.join(", ")
     )
@@ -113,7 +134,9 @@ impl One<'_> {
     fn runs(&self, runs: &[&dyn UntypedRun]) -> Result<Vec<FileJson>, Refused> {
         if self.arguments.html.is_some() && 1 < runs.len() {
             let (runs, file) = (runs.len(), shown::name(self.file));
-            return Err(Refused(format!("--html: found {runs} runs in {file}, expected one, because a page is about one")));
+            return Err(Refused(format!(
+                "--html: found {runs} runs in {file}, expected one, because a page is about one"
+            )));
         }
         let mut judged = runs.iter().map(|run| self.run(*run)).collect::<Result<Vec<_>, _>>()?;
         if 1 < judged.len() {
@@ -127,7 +150,9 @@ impl One<'_> {
         let file = shown::name(self.file);
         let began = wall();
         let clock = || Duration::from_nanos(wall().saturating_sub(began));
-        let verdict = run.check(limits(self.arguments, &clock), &mut |judged| self.bar.set_message(judging(&judged, &file)));
+        let verdict = run.check(limits(self.arguments, &clock), &mut |judged| {
+            self.bar.set_message(judging(&judged, &file))
+        });
         let wall_ns = wall().saturating_sub(began);
         self.bar.set_message(format!("explaining the verdict on {file}"));
         let (mut json, orders, why) = describe(run, verdict, limits(self.arguments, &clock));
@@ -142,9 +167,17 @@ impl One<'_> {
             self.bar.set_message(format!("drawing {file}"));
             let (limit, verdict) = (json.told_limit(), json.verdict.name());
             let why = why.as_ref().zip(json.illegal.as_ref().map(|illegal| &*illegal.explanation));
-            let judged =
-                Judged { file: self.file, model: self.model, run, verdict, limit: limit.as_deref(), orders: &orders, why };
-            std::fs::write(page, history::html(&judged)?).map_err(|error| Refused(format!("{}: {error}", shown::path(page))))?;
+            let judged = Judged {
+                file: self.file,
+                model: self.model,
+                run,
+                verdict,
+                limit: limit.as_deref(),
+                orders: &orders,
+                why,
+            };
+            std::fs::write(page, history::html(&judged)?)
+                .map_err(|error| Refused(format!("{}: {error}", shown::path(page))))?;
         }
         Ok(json)
     }
@@ -155,7 +188,9 @@ fn limits<'a>(arguments: &Check, clock: &'a dyn Fn() -> Duration) -> Limits<'a> 
     let default = Limits::default();
     Limits {
         configurations: arguments.configurations.unwrap_or(default.configurations),
-        memory_bytes: arguments.memory_limit.map_or(default.memory_bytes, |mib| mib.saturating_mul(1 << 20)),
+        memory_bytes: arguments
+            .memory_limit
+            .map_or(default.memory_bytes, |mib| mib.saturating_mul(1 << 20)),
         time: arguments.time_limit.map(|limit| Time { limit: Duration::from_nanos(limit), clock }),
     }
 }
@@ -189,8 +224,8 @@ fn progress(message: String) -> ProgressBar {
 /// For each key, an order of operations as ids.
 type Orders = BTreeMap<usize, Vec<u64>>;
 
-/// Describes a judged run, without the fields about its file. Also returns the orders that were found, or the
-/// explanation why there is none.
+/// Describes a judged run, without the fields about its file. Also returns the orders that were
+/// found, or the explanation why there is none.
 fn describe(
     run: &dyn UntypedRun,
     verdict: Linearizability<usize>,
@@ -216,7 +251,8 @@ fn describe(
             json.verdict = Verdict::Illegal;
             let (why, text) = run.explain(&illegal, limits);
             let legal_with = run.other_start(&illegal, limits).map(StartJson::from);
-            json.illegal = Some(IllegalJson { legal_with, ..IllegalJson::new(run, illegal, &why, text) });
+            json.illegal =
+                Some(IllegalJson { legal_with, ..IllegalJson::new(run, illegal, &why, text) });
             (json, Orders::new(), Some(why))
         }
         Linearizability::Unknown { key, limit } => {

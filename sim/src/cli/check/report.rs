@@ -108,7 +108,12 @@ pub(super) struct FileJson {
 
 /// Lets the checkers write an explanation, because it may name millions of operations.
 fn written<S: Serializer>(illegal: &Option<IllegalJson>, serializer: S) -> Result<S::Ok, S::Error> {
-    illegal.as_ref().map(IllegalJson::json).transpose().map_err(S::Error::custom)?.serialize(serializer)
+    illegal
+        .as_ref()
+        .map(IllegalJson::json)
+        .transpose()
+        .map_err(S::Error::custom)?
+        .serialize(serializer)
 }
 
 impl FileJson {
@@ -118,7 +123,8 @@ impl FileJson {
         self.run.map_or_else(|| file.clone().into_owned(), |run| format!("{file}, run {run}"))
     }
 
-    /// Drops the orders if `room` is too small for them. Otherwise subtracts their size from `room`.
+    /// Drops the orders if `room` is too small for them. Otherwise subtracts their size from
+    /// `room`.
     pub fn bound_orders(&mut self, room: &mut usize) {
         match room.checked_sub(self.operations) {
             Some(left) if self.orders.is_some() => *room = left,
@@ -131,7 +137,8 @@ impl FileJson {
     pub fn told_limit(&self) -> Option<String> {
         let advice = match self.limit_option {
             Some(option) => format!("{option} allows more"),
-            None => "no option allows more, but fewer operations of unknown outcome on a key help".to_owned(),
+            None => "no option allows more, but fewer operations of unknown outcome on a key help"
+                .to_owned(),
         };
         self.limit.as_ref().map(|limit| format!("{limit}; {advice}"))
     }
@@ -154,7 +161,11 @@ pub(super) fn table(files: &[&FileJson]) -> String {
         for (i, (width, cell)) in widths.iter().zip(row).enumerate() {
             let left = matches!(i, 0 | 1 | 7);
             // Writing into a string cannot fail.
-            let _ = if left { write!(line, "{cell:<width$}  ") } else { write!(line, "{cell:>width$}  ") };
+            let _ = if left {
+                write!(line, "{cell:<width$}  ")
+            } else {
+                write!(line, "{cell:>width$}  ")
+            };
         }
         out.push_str(line.trim_end());
         out.push('\n');
@@ -192,7 +203,10 @@ pub(super) fn explanation(file: &FileJson) -> String {
             out += "  --configurations, --memory-limit and --time-limit allow to look for longer\n";
         }
         if let Some(start) = &illegal.legal_with {
-            out += &format!("  with another initial state the history is linearizable: {}\n", options(start, &file.model));
+            out += &format!(
+                "  with another initial state the history is linearizable: {}\n",
+                options(start, &file.model)
+            );
         }
     }
     if let Some(limit) = file.told_limit() {
@@ -206,26 +220,37 @@ fn skipped(file: &FileJson) -> String {
     let mut out = match file.skipped {
         0 => String::new(),
         1 => format!("\n{}: skipped 1 line that is no operation of a client\n", file.name()),
-        many => format!("\n{}: skipped {many} lines that are no operations of clients\n", file.name()),
+        many => {
+            format!("\n{}: skipped {many} lines that are no operations of clients\n", file.name())
+        }
     };
     for line in file.suspect_lines.iter().take(SUSPECTS_MAX) {
-        let warning = "this skipped line looks like an operation or a part of one, so the verdict may be wrong";
+        let warning = "this skipped line looks like an operation or a part of one, so the verdict \
+                       may be wrong";
         out += &format!("{}:{line}:1: warning: {warning}\n", shown::name(&file.file));
     }
     if SUSPECTS_MAX < file.suspect_lines.len() {
-        out += &format!("and {} more such lines, which --json has\n", file.suspect_lines.len() - SUSPECTS_MAX);
+        out += &format!(
+            "and {} more such lines, which --json has\n",
+            file.suspect_lines.len() - SUSPECTS_MAX
+        );
     }
     out
 }
 
 /// The options that set an initial state, for a file that was judged by `model`.
 fn options(start: &StartJson, model: &str) -> String {
-    let other_model = if start.model == model { String::new() } else { format!("--model {} ", start.model) };
+    let other_model =
+        if start.model == model { String::new() } else { format!("--model {} ", start.model) };
     match &start.initial {
         None => "leave out --initial".to_owned(),
-        Some(state) if STATE_BYTES_MAX < state.len() => format!("{other_model}--initial with the state that --json has"),
+        Some(state) if STATE_BYTES_MAX < state.len() => {
+            format!("{other_model}--initial with the state that --json has")
+        }
         // A state that begins with a dash must not be taken for an option.
-        Some(state) if state.starts_with('-') => shell::word(format!("--initial={state}").as_bytes()),
+        Some(state) if state.starts_with('-') => {
+            shell::word(format!("--initial={state}").as_bytes())
+        }
         Some(state) => format!("{other_model}--initial {}", shell::word(state.as_bytes())),
     }
 }
@@ -236,7 +261,10 @@ mod tests {
 
     #[test]
     fn the_worst_verdict_decides() {
-        assert_eq!(Verdict::worst([Verdict::Ok, Verdict::Illegal, Verdict::Unknown].into_iter()).code(), 10);
+        assert_eq!(
+            Verdict::worst([Verdict::Ok, Verdict::Illegal, Verdict::Unknown].into_iter()).code(),
+            10
+        );
         assert_eq!(Verdict::worst([Verdict::Unknown, Verdict::Ok].into_iter()).code(), 14);
         assert_eq!(Verdict::worst([Verdict::Ok].into_iter()).code(), 0);
     }
@@ -244,7 +272,8 @@ mod tests {
     #[test]
     fn a_long_explanation_is_cut_to_a_screen() {
         let explanation = (0..100).map(|line| format!("line {line}\n")).collect();
-        let illegal = IllegalJson { operation: 7, line: Some(3), explanation, ..IllegalJson::default() };
+        let illegal =
+            IllegalJson { operation: 7, line: Some(3), explanation, ..IllegalJson::default() };
         let file = FileJson { file: "f".to_owned(), illegal: Some(illegal), ..FileJson::default() };
         let said = super::explanation(&file);
         assert!(said.starts_with("\nf:3:1: not linearizable\n  line 0\n"), "{said}");

@@ -24,18 +24,19 @@ pub(in crate::cli) struct Hunt {
     /// The seed that decides all runs [default: drawn and printed].
     #[arg(long, value_name = "N")]
     pub seed: Option<u64>,
-    /// The number of runs at a time [default: the number of cores]. Verdicts do not depend on it, but the choice among
-    /// alike failures for a record may.
+    /// The number of runs at a time [default: the number of cores]. Verdicts do not depend on it,
+    /// but the choice among alike failures for a record may.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1024))]
     pub jobs: Option<u16>,
-    /// The arena in which scenarios run [default: one of eight runs in madsim, the others in world].
+    /// The arena in which scenarios run [default: one of eight runs in madsim, the others in
+    /// world].
     #[arg(long, value_parser = arenas())]
     pub arena: Option<ArenaKind>,
     /// The folder for records of failures [default: seeds].
     #[arg(long, value_name = "DIR")]
     pub out: Option<PathBuf>,
-    /// A record, or a folder of records. Failures with the cause of an open one are counted, but neither recorded nor part of the exit
-    /// code.
+    /// A record, or a folder of records. Failures with the cause of an open one are counted, but
+    /// neither recorded nor part of the exit code.
     #[arg(long, value_name = "PATH", conflicts_with_all = ["merge", "failures"])]
     pub known: Option<PathBuf>,
     #[command(flatten)]
@@ -43,7 +44,8 @@ pub(in crate::cli) struct Hunt {
     /// Keep the state of the hunt in this file. If the file exists, the hunt continues from there.
     #[arg(long, value_name = "FILE")]
     pub state: Option<PathBuf>,
-    /// Run only one part of the hunt, such as 3/64 for the third of 64. All parts need the same seed.
+    /// Run only one part of the hunt, such as 3/64 for the third of 64. All parts need the same
+    /// seed.
     #[arg(long, value_name = "PART/PARTS", value_parser = shard, requires = "seed")]
     pub shard: Option<Shard>,
     /// Run nothing, and add up the state files of all parts.
@@ -51,7 +53,10 @@ pub(in crate::cli) struct Hunt {
         long,
         value_name = "FILE",
         num_args = 1..,
-        conflicts_with_all = ["scenarios", "time_limit", "runs", "failures", "seed", "jobs", "arena", "out", "state", "shard"]
+        conflicts_with_all = [
+            "scenarios", "time_limit", "runs", "failures", "seed", "jobs", "arena", "out", "state",
+            "shard"
+        ]
     )]
     pub merge: Vec<PathBuf>,
     /// Run this mutant in every node.

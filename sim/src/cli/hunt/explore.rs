@@ -70,7 +70,11 @@ struct ExplorerParts {
 
 impl Explorer {
     /// Prepares a hunt. Checks first that its files can be written.
-    pub fn new(scenarios: Scenarios, mut state: HuntState, arguments: &Hunt) -> Result<Arc<Self>, Refused> {
+    pub fn new(
+        scenarios: Scenarios,
+        mut state: HuntState,
+        arguments: &Hunt,
+    ) -> Result<Arc<Self>, Refused> {
         arguments.aftermath.check()?;
         let known = arguments.known.as_deref().map(open_causes).transpose()?.unwrap_or_default();
         state.records.extend(known.clone());
@@ -79,7 +83,9 @@ impl Explorer {
             bug: arguments.bug.as_deref().map(crate::cli::bugs::named).transpose()?,
             ..How::default()
         };
-        let failures = Failures::new(arguments.out.as_deref(), Recorded::OneOfCause)?.knowing(&state.records).of_runs(how);
+        let failures = Failures::new(arguments.out.as_deref(), Recorded::OneOfCause)?
+            .knowing(&state.records)
+            .of_runs(how);
         let file = arguments.state.clone();
         if let Some(Err(why)) = file.as_ref().map(|file| write(&state, file)) {
             return Err(Refused(why));
@@ -111,9 +117,11 @@ impl Explorer {
         }))
     }
 
-    /// Hunts until a budget is spent or Ctrl-C is pressed, and prints the results. Returns the exit code.
+    /// Hunts until a budget is spent or Ctrl-C is pressed, and prints the results. Returns the exit
+    /// code.
     pub fn run(self: &Arc<Self>, arguments: &Hunt) -> u8 {
-        let is_over = || arguments.time_limit.is_some_and(|limit_ns| wall() - self.began_ns >= limit_ns);
+        let is_over =
+            || arguments.time_limit.is_some_and(|limit_ns| wall() - self.began_ns >= limit_ns);
         let workers = Arc::clone(self);
         let ended = interrupt::until(
             || {
@@ -148,8 +156,19 @@ impl Explorer {
                 return Ok(());
             }
             let scenarios = &self.scenarios.named;
-            let sweep = Sweep { scenarios, jobs: &jobs, workers: self.workers, how: self.how, stop: &self.stop };
-            let ended = sweep.run_in_arenas(&|job| self.arena_of(*job), &Sums::new(scenarios), self.scenarios.tested(), self);
+            let sweep = Sweep {
+                scenarios,
+                jobs: &jobs,
+                workers: self.workers,
+                how: self.how,
+                stop: &self.stop,
+            };
+            let ended = sweep.run_in_arenas(
+                &|job| self.arena_of(*job),
+                &Sums::new(scenarios),
+                self.scenarios.tested(),
+                self,
+            );
             ended.map_err(|(name, error)| format!("{name}: {error}"))?;
             self.save();
         }
@@ -163,11 +182,14 @@ impl Explorer {
     fn next_jobs(&self) -> Vec<Job> {
         let parts = self.lock();
         let mut jobs = parts.state.exploration.jobs();
-        jobs.truncate(usize::try_from(self.runs_max.saturating_sub(parts.runs)).unwrap_or(usize::MAX));
+        jobs.truncate(
+            usize::try_from(self.runs_max.saturating_sub(parts.runs)).unwrap_or(usize::MAX),
+        );
         jobs
     }
 
-    /// Writes the state file, if there is one. An error is reported once, and the next generation tries again.
+    /// Writes the state file, if there is one. An error is reported once, and the next generation
+    /// tries again.
     fn save(&self) {
         let mut parts = self.lock();
         if !parts.is_closed {
@@ -185,12 +207,16 @@ impl Explorer {
         parts.unsaved = unsaved;
     }
 
-    /// Counts failures whose evidence is not complete, and saves the last state. Workers that are still busy change nothing
-    /// after that.
+    /// Counts failures whose evidence is not complete, and saves the last state. Workers that are
+    /// still busy change nothing after that.
     fn close(&self) {
         self.stop.store(true, Ordering::Relaxed);
         for (job, Ran { judged, cause, .. }) in self.failures.pending() {
-            self.add(&job, &Findings::with_cause(&judged, cause.as_ref(), &self.command(&job)), &Pairs::of(&judged));
+            self.add(
+                &job,
+                &Findings::with_cause(&judged, cause.as_ref(), &self.command(&job)),
+                &Pairs::of(&judged),
+            );
         }
         self.failures.close();
         let mut parts = self.lock();
@@ -205,11 +231,15 @@ impl Explorer {
         let mut summary = HuntSummary::new(&parts.state);
         summary.stopped = stopped;
         if arguments.json {
-            // Serialization fails only for maps with keys that JSON does not allow, and there are none.
+            // Serialization fails only for maps with keys that JSON does not allow, and there are
+            // none.
             let _ = output::json(&summary);
         }
         eprint!("{}", summary.describe(arguments.verbose));
-        if !self.failures.finish(Some(&arguments.aftermath).filter(|_| stopped != Some(Stopped::Interrupted)), self.workers) {
+        if !self.failures.finish(
+            Some(&arguments.aftermath).filter(|_| stopped != Some(Stopped::Interrupted)),
+            self.workers,
+        ) {
             stopped = Some(Stopped::Interrupted);
         }
         if let Some(stopped) = stopped {
@@ -218,7 +248,8 @@ impl Explorer {
         let lost = refused.into_iter().chain(parts.unsaved.take());
         let is_incomplete = lost.inspect(|why| eprintln!("{why}")).count() > 0;
         summary.excuse(&self.known).into_iter().for_each(|line| eprintln!("{line}"));
-        match self.failures.worst().map_or(summary.verdict(), |worst| worst.min(summary.verdict())) {
+        match self.failures.worst().map_or(summary.verdict(), |worst| worst.min(summary.verdict()))
+        {
             _ if stopped == Some(Stopped::Interrupted) => INTERRUPTED,
             _ if !summary.panics.is_empty() => PANIC,
             Verdict::Pass if is_incomplete => USAGE,
@@ -272,16 +303,30 @@ impl Listener for Explorer {
     fn accounted(&self, job: &Job, account: &Account) {
         let mut parts = self.lock();
         if !parts.is_closed {
-            parts.state.accounts.entry(self.scenarios.named[job.scenario].name.clone()).or_default().add(account);
+            parts
+                .state
+                .accounts
+                .entry(self.scenarios.named[job.scenario].name.clone())
+                .or_default()
+                .add(account);
         }
     }
 
     fn run_ended(&self, job: &Job, ran: &Ran) {
         let judged = &ran.judged;
         let again = self.command(job);
-        let is_counted = self.add(job, &Findings::with_cause(judged, ran.cause.as_ref(), &again), &Pairs::of(judged));
+        let is_counted = self.add(
+            job,
+            &Findings::with_cause(judged, ran.cause.as_ref(), &again),
+            &Pairs::of(judged),
+        );
         if is_counted && judged.verdict() == Verdict::Unavailable {
-            *self.lock().state.unavailable.entry(self.scenarios.named[job.scenario].name.clone()).or_default() += 1;
+            *self
+                .lock()
+                .state
+                .unavailable
+                .entry(self.scenarios.named[job.scenario].name.clone())
+                .or_default() += 1;
         }
         if is_counted && let Some(line) = self.failures.add(job, ran, &again) {
             // Saved first, because the process may be killed before its generation ends.
@@ -298,7 +343,12 @@ impl Listener for Explorer {
         self.watchdog.ended(&replay);
         let mut parts = self.lock();
         if parts.state.panics.len() < PANICS_MAX && !parts.is_closed {
-            parts.state.panics.push(PanicJson { name, seed: job.seed, message: said.to_owned(), replay });
+            parts.state.panics.push(PanicJson {
+                name,
+                seed: job.seed,
+                message: said.to_owned(),
+                replay,
+            });
             self.save_parts(&mut parts);
         }
         drop(parts);
@@ -309,18 +359,27 @@ impl Listener for Explorer {
 
 /// The files of the open records at a path, by the causes with which they fail in this build.
 fn open_causes(path: &Path) -> Result<BTreeMap<String, String>, Refused> {
-    let files =
-        if path.is_file() { Ok(vec![path.to_owned()]) } else { std::fs::read_dir(path).and_then(|_| replay::files(path)) };
+    let files = if path.is_file() {
+        Ok(vec![path.to_owned()])
+    } else {
+        std::fs::read_dir(path).and_then(|_| replay::files(path))
+    };
     let mut causes = BTreeMap::new();
     for file in files.map_err(|error| Refused(format!("{}: {error}", shown::path(path))))? {
         let record = program().record(&file)?;
         if let Status::Open(_) = record.status {
             match failures::cause_of(&record)? {
                 Some(cause) => _ = causes.insert(cause.to_string(), file.display().to_string()),
-                None => eprintln!("{}: found a run that passes, so this open record excuses nothing", shown::path(&file)),
+                None => eprintln!(
+                    "{}: found a run that passes, so this open record excuses nothing",
+                    shown::path(&file)
+                ),
             }
         } else if record.status == Status::New {
-            eprintln!("{}: found `status: New`, which excuses nothing; expected `status: Open(\"why\")`", shown::path(&file));
+            eprintln!(
+                "{}: found `status: New`, which excuses nothing; expected `status: Open(\"why\")`",
+                shown::path(&file)
+            );
         }
     }
     Ok(causes)

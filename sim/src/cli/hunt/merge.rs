@@ -17,7 +17,8 @@ pub(super) fn merge(arguments: &Hunt) -> Result<u8, Refused> {
     let Some((_, (_, first))) = shards.first_key_value() else { return Ok(USAGE) };
     let count = first.exploration.shard.count();
     // A shard writes its file before its first run.
-    let has_run = |number: &u32| shards.get(number).is_some_and(|(_, state)| state.exploration.runs() > 0);
+    let has_run =
+        |number: &u32| shards.get(number).is_some_and(|(_, state)| state.exploration.runs() > 0);
     let missing: Vec<u32> = (1..=count).filter(|number| !has_run(number)).collect();
     let mut sum = first.clone();
     for (_, state) in shards.values().skip(1) {
@@ -59,8 +60,8 @@ fn read(paths: &[PathBuf]) -> Result<Vec<Named<'_>>, Refused> {
     if errors.is_empty() { Ok(read) } else { Err(Refused(errors.join("\n"))) }
 }
 
-/// The states by the numbers of their shards. Of two files for one shard, only the one with more runs counts, because both have
-/// run the same seeds.
+/// The states by the numbers of their shards. Of two files for one shard, only the one with more
+/// runs counts, because both have run the same seeds.
 fn by_number(states: Vec<Named<'_>>) -> BTreeMap<u32, Named<'_>> {
     let mut shards: BTreeMap<u32, Named<'_>> = BTreeMap::new();
     for (path, state) in states {
@@ -70,8 +71,13 @@ fn by_number(states: Vec<Named<'_>>) -> BTreeMap<u32, Named<'_>> {
             continue;
         };
         let is_longer = known.exploration.runs() < state.exploration.runs();
-        let (counts, ignored) = if is_longer { ((path, state), other) } else { ((other, known), path) };
-        eprintln!("shard {shard} is there twice: {} counts, {} does not", shown::path(counts.0), shown::path(ignored));
+        let (counts, ignored) =
+            if is_longer { ((path, state), other) } else { ((other, known), path) };
+        eprintln!(
+            "shard {shard} is there twice: {} counts, {} does not",
+            shown::path(counts.0),
+            shown::path(ignored)
+        );
         shards.insert(shard.number(), counts);
     }
     shards

@@ -1,6 +1,7 @@
 //! `squall hunt`: explores scenarios until a budget is spent.
 //!
-//! This file turns the arguments into a new or an earlier state. Read next: [`explore`], which continues from there.
+//! This file turns the arguments into a new or an earlier state. Read next: [`explore`], which
+//! continues from there.
 
 mod arguments;
 mod explore;
@@ -36,7 +37,8 @@ pub(super) fn hunt(arguments: &Hunt) -> Result<u8, Refused> {
         Some(path) => resumed(path, arguments, explored)?,
         None => {
             let base_seed = arguments.seed.map_or_else(run::default_seed, Ok)?;
-            let exploration = Exploration::new(base_seed, arguments.shard.unwrap_or_default(), explored);
+            let exploration =
+                Exploration::new(base_seed, arguments.shard.unwrap_or_default(), explored);
             let all = match super::program::program().system.support().arenas {
                 [only] => Arenas::One(*only),
                 _ => Arenas::all_built(),
@@ -48,8 +50,10 @@ pub(super) fn hunt(arguments: &Hunt) -> Result<u8, Refused> {
         arena.built()?;
     }
     let exploration = &state.exploration;
-    let (base_seed, runs, count) = (exploration.base_seed, exploration.runs(), exploration.scenarios.len());
-    let before = if runs == 0 { String::new() } else { format!(", after {}", counted(runs, "earlier run")) };
+    let (base_seed, runs, count) =
+        (exploration.base_seed, exploration.runs(), exploration.scenarios.len());
+    let before =
+        if runs == 0 { String::new() } else { format!(", after {}", counted(runs, "earlier run")) };
     let smoke = smoke_run(&scenarios, base_seed)?;
     if let Some(failure) = smoke.as_ref().filter(|failure| failure.is_of_set_up) {
         if arguments.json {
@@ -62,7 +66,9 @@ pub(super) fn hunt(arguments: &Hunt) -> Result<u8, Refused> {
     eprintln!("base seed {base_seed}: a hunt in {}{before}", counted(count, "scenario"));
     let code = explorer.run(arguments);
     // A bug of the smoke run may be a known one, and else the hunt may have missed it.
-    Ok(smoke.filter(|_| code == 0 && !explorer.has_failures()).map_or(code, |failure| failure.tell()))
+    Ok(smoke
+        .filter(|_| code == 0 && !explorer.has_failures())
+        .map_or(code, |failure| failure.tell()))
 }
 
 /// Loads the scenarios, for running them and for deciding about them.
@@ -74,21 +80,37 @@ fn load(arguments: &Hunt) -> Result<(Scenarios, Vec<Explored>), Refused> {
         // Only the world can reach every mark.
         let has_world = arguments.arena.is_none_or(|arena| arena == ArenaKind::World);
         let sought = if has_world { named.scenario.sometimes.clone() } else { Vec::new() };
-        explored.push(Explored { sought, ..Explored::new(named.name.clone(), hex(fold.value()), named.scenario.swarm) });
+        explored.push(Explored {
+            sought,
+            ..Explored::new(named.name.clone(), hex(fold.value()), named.scenario.swarm)
+        });
     }
     Ok((scenarios, explored))
 }
 
-/// The state of a file. Options that are not given have the values of the file. The others must agree with it.
-fn resumed(path: &Path, arguments: &Hunt, scenarios: Vec<Explored>) -> Result<HuntState, ScenarioError> {
+/// The state of a file. Options that are not given have the values of the file. The others must
+/// agree with it.
+fn resumed(
+    path: &Path,
+    arguments: &Hunt,
+    scenarios: Vec<Explored>,
+) -> Result<HuntState, ScenarioError> {
     let file = StateFile::read(path)?;
     let found = &file.state.exploration;
-    let (base_seed, shard) = (arguments.seed.unwrap_or(found.base_seed), arguments.shard.unwrap_or(found.shard));
+    let (base_seed, shard) =
+        (arguments.seed.unwrap_or(found.base_seed), arguments.shard.unwrap_or(found.shard));
     let arenas = arguments.arena.map_or(file.state.arenas(), Arenas::One);
-    file.belongs_to(&HuntState::new(arenas, Exploration::new(base_seed, shard, scenarios)), "this command")?;
+    file.belongs_to(
+        &HuntState::new(arenas, Exploration::new(base_seed, shard, scenarios)),
+        "this command",
+    )?;
     if found.shard != shard {
         let path = FieldPath::new().field("exploration").field("shard");
-        return Err(file.invalid(path, found.shard.to_string(), format!("{shard}, as in this command")));
+        return Err(file.invalid(
+            path,
+            found.shard.to_string(),
+            format!("{shard}, as in this command"),
+        ));
     }
     Ok(file.state)
 }

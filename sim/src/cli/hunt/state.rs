@@ -40,7 +40,8 @@ pub(super) struct HuntState {
     pub cpu_ns: u64,
     /// The first record of each cause.
     pub records: BTreeMap<String, String>,
-    /// By the name of a scenario: its runs in which no progress was demanded, though it does not expect that.
+    /// By the name of a scenario: its runs in which no progress was demanded, though it does not
+    /// expect that.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub unavailable: BTreeMap<String, u64>,
     /// By the name of a scenario.
@@ -89,7 +90,10 @@ impl HuntState {
             (scenarios.clone(), names(&self.exploration.scenarios)),
         ];
         facts.extend(self.exploration.scenarios.iter().enumerate().map(|(place, scenario)| {
-            (scenarios.item(place).field("text_hash"), format!("text {} of {}", scenario.text_hash, scenario.name))
+            (
+                scenarios.item(place).field("text_hash"),
+                format!("text {} of {}", scenario.text_hash, scenario.name),
+            )
         }));
         facts
     }
@@ -104,7 +108,9 @@ impl HuntState {
             let sum = self.unavailable.entry(name.clone()).or_default();
             *sum = sum.saturating_add(*runs);
         }
-        other.accounts.iter().for_each(|(name, account)| self.accounts.entry(name.clone()).or_default().add(account));
+        other.accounts.iter().for_each(|(name, account)| {
+            self.accounts.entry(name.clone()).or_default().add(account)
+        });
         self.panics.extend_from_slice(&other.panics);
         self.pairs.add(&other.pairs);
         self.exploration.merge(&other.exploration);
@@ -114,7 +120,8 @@ impl HuntState {
     pub fn write(&self, path: &Path) -> io::Result<()> {
         // The scenarios and the causes have a line each.
         let config = PrettyConfig::new().depth_limit(3).new_line("\n").escape_strings(true);
-        let text = to_string_pretty(self as &dyn squall_language::erased::Serialize, config).map_err(io::Error::other)?;
+        let text = to_string_pretty(self as &dyn squall_language::erased::Serialize, config)
+            .map_err(io::Error::other)?;
         let name = path.file_name().ok_or(ErrorKind::InvalidFilename)?.to_string_lossy();
         let folder = path.parent().unwrap_or(Path::new(""));
         if !folder.as_os_str().is_empty() {
@@ -144,16 +151,23 @@ impl StateFile {
         if Arenas::from_name(&read.state.arena).is_none() {
             let all = ArenaKind::ALL.map(Arenas::One).into_iter().chain([Arenas::Both]);
             let names: Vec<_> = all.map(|arenas| format!("{:?}", arenas.name())).collect();
-            return Err(read.invalid(FieldPath::new().field("arena"), format!("{:?}", read.state.arena), names.join(" or ")));
+            return Err(read.invalid(
+                FieldPath::new().field("arena"),
+                format!("{:?}", read.state.arena),
+                names.join(" or "),
+            ));
         }
         Ok(read)
     }
 
-    /// Checks that this state belongs to the same hunt as another one. `whose` says where the other one is from.
+    /// Checks that this state belongs to the same hunt as another one. `whose` says where the other
+    /// one is from.
     pub fn belongs_to(&self, other: &HuntState, whose: &str) -> Result<(), ScenarioError> {
         let mut pairs = self.state.identity().into_iter().zip(other.identity());
         match pairs.find(|((_, mine), (_, theirs))| mine != theirs) {
-            Some(((path, found), (_, expected))) => Err(self.invalid(path, found, format!("{expected}, as in {whose}"))),
+            Some(((path, found), (_, expected))) => {
+                Err(self.invalid(path, found, format!("{expected}, as in {whose}")))
+            }
             None => Ok(()),
         }
     }
@@ -165,7 +179,8 @@ impl StateFile {
 }
 
 fn names(scenarios: &[Explored]) -> String {
-    let names: Vec<_> = scenarios.iter().take(NAMED_MAX).map(|scenario| scenario.name.as_str()).collect();
+    let names: Vec<_> =
+        scenarios.iter().take(NAMED_MAX).map(|scenario| scenario.name.as_str()).collect();
     let rest = scenarios.len().saturating_sub(NAMED_MAX);
     if rest == 0 { names.join(", ") } else { format!("{} and {rest} more", names.join(", ")) }
 }

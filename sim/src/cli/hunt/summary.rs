@@ -88,7 +88,8 @@ struct HuntedCause {
     cause: String,
     verdict: Verdict,
     runs: u64,
-    /// The scenario of the run with the fewest faults. The next four fields are about this run, too.
+    /// The scenario of the run with the fewest faults. The next four fields are about this run,
+    /// too.
     name: String,
     seed: u64,
     message: String,
@@ -105,7 +106,8 @@ impl HuntSummary {
             .causes
             .iter()
             .map(|(cause, alike)| {
-                let (simplest, seed_file) = (alike.simplest.clone(), state.records.get(cause).cloned());
+                let (simplest, seed_file) =
+                    (alike.simplest.clone(), state.records.get(cause).cloned());
                 HuntedCause {
                     cause: cause.clone(),
                     verdict: alike.verdict,
@@ -120,8 +122,12 @@ impl HuntSummary {
             .collect();
         causes.sort_by_key(|cause| (cause.verdict, Reverse(cause.runs)));
 
-        let accounts =
-            Vec::from_iter(exploration.scenarios.iter().map(|it| state.accounts.get(&it.name).cloned().unwrap_or_default()));
+        let accounts = Vec::from_iter(
+            exploration
+                .scenarios
+                .iter()
+                .map(|it| state.accounts.get(&it.name).cloned().unwrap_or_default()),
+        );
         let Account { judged, excused, .. } = Account::sum(&accounts);
         Self {
             base_seed: exploration.base_seed,
@@ -138,7 +144,9 @@ impl HuntSummary {
             unused: state.pairs.unused(),
             judged,
             excused,
-            results: (0..accounts.len()).map(|at| HuntedScenario::new(state, &accounts, at)).collect(),
+            results: (0..accounts.len())
+                .map(|at| HuntedScenario::new(state, &accounts, at))
+                .collect(),
             causes,
             stopped: None,
             panics: state.panics.clone(),
@@ -148,17 +156,34 @@ impl HuntSummary {
     /// Adds the failure of a set-up that does not work.
     pub fn with_smoke_failure(mut self, failure: &SmokeFailure) -> Self {
         let FailureJson { name, seed, verdict, replay, property, .. } = failure.json.clone();
-        let (cause, message) = (format!("{property}: the set-up does not work"), failure.text.clone());
-        self.causes.push(HuntedCause { cause, verdict, runs: 1, name, seed, message, replay, seed_file: None });
+        let (cause, message) =
+            (format!("{property}: the set-up does not work"), failure.text.clone());
+        self.causes.push(HuntedCause {
+            cause,
+            verdict,
+            runs: 1,
+            name,
+            seed,
+            message,
+            replay,
+            seed_file: None,
+        });
         Self { runs: self.runs + 1, failed: self.failed + 1, ..self }
     }
 
-    /// Drops the causes that are known, so that they do not decide the verdict. Returns lines that say so.
+    /// Drops the causes that are known, so that they do not decide the verdict. Returns lines that
+    /// say so.
     pub fn excuse(&mut self, known: &BTreeMap<String, String>) -> Vec<String> {
-        let excused = Vec::from_iter(self.causes.extract_if(.., |found| known.contains_key(&found.cause)));
+        let excused =
+            Vec::from_iter(self.causes.extract_if(.., |found| known.contains_key(&found.cause)));
         let runs = excused.iter().fold(0, |sum: u64, found| sum.saturating_add(found.runs));
-        let hiding = format!("{runs} of {} ended at a known cause, which may hide other bugs", counted(self.runs, "run"));
-        let lines = excused.iter().map(|found| format!("known from {}: {}", known[&found.cause], found.cause));
+        let hiding = format!(
+            "{runs} of {} ended at a known cause, which may hide other bugs",
+            counted(self.runs, "run")
+        );
+        let lines = excused
+            .iter()
+            .map(|found| format!("known from {}: {}", known[&found.cause], found.cause));
         lines.chain((runs > self.runs / 2).then_some(hiding)).collect()
     }
 
@@ -166,42 +191,69 @@ impl HuntSummary {
     pub fn verdict(&self) -> Verdict {
         // Without any run, nothing was tested.
         let is_vacuous = self.runs == 0
-            || self.results.iter().any(|of| !of.missing.is_empty() || !of.vacuous.is_empty() || of.is_often_unavailable());
+            || self.results.iter().any(|of| {
+                !of.missing.is_empty() || !of.vacuous.is_empty() || of.is_often_unavailable()
+            });
         let otherwise = if is_vacuous { Verdict::Vacuous } else { Verdict::Pass };
         self.causes.iter().map(|cause| cause.verdict).min().unwrap_or(otherwise)
     }
 
-    /// A table of the scenarios, and all causes, the worst one last because people look there first.
+    /// A table of the scenarios, and all causes, the worst one last because people look there
+    /// first.
     pub fn describe(&self, is_verbose: bool) -> String {
         let Self { cpu_ns, marks, .. } = self;
         let names: Vec<_> = self.results.iter().map(|result| shown::name(&result.name)).collect();
         let mut out = self.table(is_verbose);
         // Writing into a string cannot fail.
-        let _ =
-            writeln!(out, "the hunt reached {}, in {} CPU", counted(*marks, "mark"), brief::times(&Seconds(*cpu_ns).to_string()));
+        let _ = writeln!(
+            out,
+            "the hunt reached {}, in {} CPU",
+            counted(*marks, "mark"),
+            brief::times(&Seconds(*cpu_ns).to_string())
+        );
         out += &describe_account(&self.judged, &self.excused);
         // The pairs are those of the engine's features.
         if !crate::cli::program::program().system.has_programs() {
             out += &self.describe_pairs();
         }
-        for (name, HuntedScenario { runs, missing, not_judged, vacuous, .. }) in names.iter().zip(&self.results) {
+        for (name, HuntedScenario { runs, missing, not_judged, vacuous, .. }) in
+            names.iter().zip(&self.results)
+        {
             not_judged.iter().for_each(|demand| _ = writeln!(out, "{name} not judged: {demand}"));
             vacuous.iter().for_each(|premise| _ = writeln!(out, "{name} is vacuous: {premise}"));
-            missing.iter().for_each(|mark| _ = writeln!(out, "{name}: found no {mark} in {runs} runs, expected it sometimes"));
+            missing.iter().for_each(|mark| {
+                _ = writeln!(out, "{name}: found no {mark} in {runs} runs, expected it sometimes")
+            });
         }
-        for (name, of) in names.iter().zip(&self.results).filter(|(_, of)| of.is_often_unavailable()) {
-            let _ = writeln!(out, "{name}: found {} of {} runs unavailable, expected at most a tenth", of.unavailable, of.runs);
+        for (name, of) in
+            names.iter().zip(&self.results).filter(|(_, of)| of.is_often_unavailable())
+        {
+            let _ = writeln!(
+                out,
+                "{name}: found {} of {} runs unavailable, expected at most a tenth",
+                of.unavailable, of.runs
+            );
         }
         for PanicJson { name, seed, message, replay } in &self.panics {
-            let _ = writeln!(out, "\n{} seed {seed}: squall panicked: {message}\n  again: {replay}", shown::name(name));
+            let _ = writeln!(
+                out,
+                "\n{} seed {seed}: squall panicked: {message}\n  again: {replay}",
+                shown::name(name)
+            );
         }
-        for HuntedCause { cause, runs, name, seed, message, replay, seed_file, .. } in self.causes.iter().rev() {
+        for HuntedCause { cause, runs, name, seed, message, replay, seed_file, .. } in
+            self.causes.iter().rev()
+        {
             let _ = writeln!(out, "\n{cause}\n  failed runs: {runs}");
             if let Some(file) = seed_file {
                 let _ = writeln!(out, "  recorded in {file}");
             }
             let message = brief::times(message);
-            let _ = writeln!(out, "  the simplest one, {} seed {seed}: {message}\n  again: {replay}", shown::name(name));
+            let _ = writeln!(
+                out,
+                "  the simplest one, {} seed {seed}: {message}\n  again: {replay}",
+                shown::name(name)
+            );
         }
         out
     }
@@ -209,22 +261,36 @@ impl HuntSummary {
     /// A row for each scenario, or for each folder if there are many, and a row for the sums.
     fn table(&self, is_verbose: bool) -> String {
         let counts = |result: &HuntedScenario| [result.runs, result.failed, result.features];
-        let mut rows = Vec::from_iter(self.results.iter().map(|result| (shown::name(&result.name).into_owned(), counts(result))));
+        let mut rows = Vec::from_iter(
+            self.results
+                .iter()
+                .map(|result| (shown::name(&result.name).into_owned(), counts(result))),
+        );
         if !is_verbose && rows.len() > ROWS_MAX {
             let mut folders = BTreeMap::<&str, (usize, [u64; 3])>::new();
             for result in &self.results {
                 let (scenarios, sums) = folders.entry(folder_of(&result.name)).or_default();
                 *scenarios += 1;
-                sums.iter_mut().zip(counts(result)).for_each(|(sum, count)| *sum = sum.saturating_add(count));
+                sums.iter_mut()
+                    .zip(counts(result))
+                    .for_each(|(sum, count)| *sum = sum.saturating_add(count));
             }
             rows = folders
                 .into_iter()
-                .map(|(folder, (count, sums))| (format!("{}/ ({count})", shown::name(folder)), sums))
+                .map(|(folder, (count, sums))| {
+                    (format!("{}/ ({count})", shown::name(folder)), sums)
+                })
                 .collect();
         }
         rows.push(("all".to_owned(), [self.runs, self.failed, self.features]));
-        let width = rows.iter().map(|(name, _)| name.chars().count()).max().unwrap_or(0).max("scenario".len());
-        let head = format!("{:<width$}  {:>9}  {:>9}  {:>9}\n", "scenario", "runs", "failed", "features");
+        let width = rows
+            .iter()
+            .map(|(name, _)| name.chars().count())
+            .max()
+            .unwrap_or(0)
+            .max("scenario".len());
+        let head =
+            format!("{:<width$}  {:>9}  {:>9}  {:>9}\n", "scenario", "runs", "failed", "features");
         let line = |(name, [runs, failed, features]): (String, [u64; 3])| {
             format!("{name:<width$}  {runs:>9}  {failed:>9}  {features:>9}\n")
         };
@@ -233,10 +299,16 @@ impl HuntSummary {
 
     fn describe_pairs(&self) -> String {
         let Self { met_pairs, unmet_pairs, unused, .. } = self;
-        let mut out =
-            format!("{} of settings and faults met in a run, {} never met\n", counted(*met_pairs, "pair"), unmet_pairs.len());
+        let mut out = format!(
+            "{} of settings and faults met in a run, {} never met\n",
+            counted(*met_pairs, "pair"),
+            unmet_pairs.len()
+        );
         // Writing into a string cannot fail.
-        unmet_pairs.iter().take(NAMED_MAX).for_each(|[one, other]| _ = writeln!(out, "  {one} and {other}"));
+        unmet_pairs
+            .iter()
+            .take(NAMED_MAX)
+            .for_each(|[one, other]| _ = writeln!(out, "  {one} and {other}"));
         if !unused.is_empty() {
             let _ = writeln!(
                 out,
@@ -277,7 +349,8 @@ impl HuntedScenario {
     }
 }
 
-/// The features of all scenarios. Each scenario counts its own, because that is how an exploration sees them.
+/// The features of all scenarios. Each scenario counts its own, because that is how an exploration
+/// sees them.
 fn features(exploration: &Exploration) -> u64 {
     exploration.scenarios.iter().map(|scenario| scenario.findings.count()).sum()
 }
@@ -287,17 +360,28 @@ pub(super) fn so_far(exploration: &Exploration, runs_per_s: u64, new_s_ago: u64)
     let findings = exploration.findings();
     let (runs, marks, features) = (exploration.runs(), findings.marks(), features(exploration));
     format!(
-        "{runs} runs, {runs_per_s} per s, {marks} marks, {features} features, the last new one {new_s_ago} s ago, {}",
+        "{runs} runs, {runs_per_s} per s, {marks} marks, {features} features, the last new one \
+         {new_s_ago} s ago, {}",
         failures(&findings)
     )
 }
 
 fn failures(findings: &Findings) -> String {
-    let mut causes: Vec<_> = findings.causes.iter().map(|(cause, alike)| (Reverse(alike.runs), cause)).collect();
+    let mut causes: Vec<_> =
+        findings.causes.iter().map(|(cause, alike)| (Reverse(alike.runs), cause)).collect();
     causes.sort_unstable();
-    let first: Vec<_> = causes.iter().take(CAUSES_MAX).map(|(Reverse(runs), cause)| format!("{runs} x {cause}")).collect();
+    let first: Vec<_> = causes
+        .iter()
+        .take(CAUSES_MAX)
+        .map(|(Reverse(runs), cause)| format!("{runs} x {cause}"))
+        .collect();
     match causes.len() {
         0 => "no failure".to_owned(),
-        count => format!("{} of {}: {}", counted(findings.failed(), "failure"), counted(count, "cause"), first.join("; ")),
+        count => format!(
+            "{} of {}: {}",
+            counted(findings.failed(), "failure"),
+            counted(count, "cause"),
+            first.join("; ")
+        ),
     }
 }

@@ -1,6 +1,8 @@
-//! The page of a clients' history: operations as bars, faults above them, and the order that was found or why there is none.
+//! The page of a clients' history: operations as bars, faults above them, and the order that was
+//! found or why there is none.
 //!
-//! Not here: its data (`page_data`), and the code that draws (`page.js`, and the files in front of it in `SCRIPTS`).
+//! Not here: its data (`page_data`), and the code that draws (`page.js`, and the files in front of
+//! it in `SCRIPTS`).
 
 pub use squall_checkers::format::report::Judged;
 use squall_checkers::format::report::page_data;

@@ -10,14 +10,25 @@ use std::collections::BTreeMap;
 fn page(file: &str, edn: &str) -> String {
     let mut page = String::new();
     let bytes = edn.as_bytes().to_vec();
-    let read = format::read_untyped("register", None, file, bytes, &ReadOptions::default(), &mut |runs| {
-        let Verdict::Illegal(illegal) = runs[0].check(Limits::default(), &mut |_| {}) else { panic!("the read is stale") };
-        let (why, text) = runs[0].explain(&illegal, Limits::default());
-        let (verdict, orders) = ("illegal", BTreeMap::new());
-        let why = Some((&why, &*text));
-        let judged = Judged { file, model: "register", run: runs[0], verdict, limit: None, orders: &orders, why };
-        page = html(&judged).expect("numbers and text are JSON");
-    });
+    let read =
+        format::read_untyped("register", None, file, bytes, &ReadOptions::default(), &mut |runs| {
+            let Verdict::Illegal(illegal) = runs[0].check(Limits::default(), &mut |_| {}) else {
+                panic!("the read is stale")
+            };
+            let (why, text) = runs[0].explain(&illegal, Limits::default());
+            let (verdict, orders) = ("illegal", BTreeMap::new());
+            let why = Some((&why, &*text));
+            let judged = Judged {
+                file,
+                model: "register",
+                run: runs[0],
+                verdict,
+                limit: None,
+                orders: &orders,
+                why,
+            };
+            page = html(&judged).expect("numbers and text are JSON");
+        });
     read.expect("a history");
     page
 }
@@ -48,37 +59,59 @@ fn a_small_page_as_a_whole() {
 
 #[test]
 fn hostile_values_and_names_stay_text() {
-    let value = "</script><script>alert(1)</script><!-- {{script}} {{data}} &lt; \u{2028} \u{1f980}";
-    let hostile = page("<img src=x onerror=alert(1)>&{{data}}.edn", &stale(&format!("\"{value}\"")));
+    let value =
+        "</script><script>alert(1)</script><!-- {{script}} {{data}} &lt; \u{2028} \u{1f980}";
+    let hostile =
+        page("<img src=x onerror=alert(1)>&{{data}}.edn", &stale(&format!("\"{value}\"")));
     let harmless = page("stale.edn", &stale("1"));
     let count = |page: &str, part: &str| page.matches(part).count();
     for part in ["<", ">", "<script", "</script", "<!--"] {
         assert_eq!(count(&hostile, part), count(&harmless, part), "{part}");
     }
-    let data = hostile.split_once("id=\"data\">").and_then(|(_, rest)| rest.split_once("</script>")).expect("it has data").0;
+    let data = hostile
+        .split_once("id=\"data\">")
+        .and_then(|(_, rest)| rest.split_once("</script>"))
+        .expect("it has data")
+        .0;
     let data: serde_json::Value = serde_json::from_str(data).expect("JSON");
     assert_eq!(data["file"], "<img src=x onerror=alert(1)>&{{data}}.edn");
     let call = data["operations"][0][8].as_str().expect("a call");
-    assert!(call.starts_with("write \"</script><script>alert(1)</script><!-- {{script}}"), "{call}");
+    assert!(
+        call.starts_with("write \"</script><script>alert(1)</script><!-- {{script}}"),
+        "{call}"
+    );
 }
 
 #[test]
 fn faults_have_names_and_an_end_if_they_had_one() {
-    let nemesis = |f: &str| format!("{{:process :nemesis, :type :info, :f {f}, :value \"</script>\"}}\n");
+    let nemesis =
+        |f: &str| format!("{{:process :nemesis, :type :info, :f {f}, :value \"</script>\"}}\n");
     let faults = nemesis(":kill") + &nemesis(":kill") + &nemesis(":start") + &nemesis(":partition");
     let page = page("faulty.edn", &stale("1").replacen('[', &format!("[{faults}"), 1));
-    let data = page.split_once("\"faults\":").and_then(|(_, rest)| rest.split_once(",\"orders\"")).expect("it has faults").0;
+    let data = page
+        .split_once("\"faults\":")
+        .and_then(|(_, rest)| rest.split_once(",\"orders\""))
+        .expect("it has faults")
+        .0;
     let data: serde_json::Value = serde_json::from_str(data).expect("JSON");
     let details = "\"</script>\"";
     let kill = json!(["kill", "nemesis", details, 0, 2, 1]);
-    assert_eq!(data, json!([kill, ["start", "nemesis", details, 2, 2, 3], ["partition", "nemesis", details, 3, null, 4]]));
+    assert_eq!(
+        data,
+        json!([
+            kill,
+            ["start", "nemesis", details, 2, 2, 3],
+            ["partition", "nemesis", details, 3, null, 4]
+        ])
+    );
 }
 
 #[test]
 fn names_turn_nothing_around() {
     let page = page("a\u{202e}\u{1b}\n\u{200b}b.edn", &stale("1"));
     assert!(page.contains(r"<title>a\u{202e}\u{1b}\n\u{200b}b.edn: illegal</title>"), "{page}");
-    let is_shown = |character: char| character == '\n' || squall_checkers::printable::is_printable(character);
+    let is_shown =
+        |character: char| character == '\n' || squall_checkers::printable::is_printable(character);
     assert_eq!(page.chars().find(|character| !is_shown(*character)), None);
 }
 

@@ -1,8 +1,10 @@
 //! One program on two disks: the simulated disk must answer like a real one.
 //!
-//! A simulation is only as good as its disk. Neither disk is the reference: if they differ, POSIX decides. One difference is
-//! intended: simulated files end at 1 GiB. So all cases stay below that, or beyond the limit of any file system.
-//! Not here: the effects of a power loss (`world/disks.rs`), opening a folder (`raft/tests/files/folder.rs`).
+//! A simulation is only as good as its disk. Neither disk is the reference: if they differ, POSIX
+//! decides. One difference is intended: simulated files end at 1 GiB. So all cases stay below that,
+//! or beyond the limit of any file system.
+//! Not here: the effects of a power loss (`world/disks.rs`), opening a folder
+//! (`raft/tests/files/folder.rs`).
 
 mod segments;
 
@@ -93,22 +95,37 @@ type Case = (&'static str, Vec<(DiskOp, Answer)>);
 fn names() -> Case {
     let long = "n".repeat(255);
     let refused = ["", ".", "..", "/", "a/b", "../a", "/a", "a/", "nul\0", &"n".repeat(256)];
-    let kept = ["a b", "-", "...", ".hidden", "ä\u{1F980}", "line\nbreak", "back\\slash", "*", &long];
+    let kept =
+        ["a b", "-", "...", ".hidden", "ä\u{1F980}", "line\nbreak", "back\\slash", "*", &long];
     let mut steps = vec![(create("old"), DONE)];
     for name in refused {
         steps.push((create(name), Err(DiskError::Io)));
         steps.push((rename("old", name), Err(DiskError::Io)));
         steps.push((rename("missing", name), Err(DiskError::NotFound)));
-        let others = [write(name, 0, "a"), read(name, 0, 1), sync(name), rename(name, "old"), remove(name), truncate(name, 1)];
+        let others = [
+            write(name, 0, "a"),
+            read(name, 0, 1),
+            sync(name),
+            rename(name, "old"),
+            remove(name),
+            truncate(name, 1),
+        ];
         steps.extend(others.map(|op| (op, Err(DiskError::NotFound))));
     }
     steps.push((DiskOp::List, files(&[("old", 0)])));
     for name in kept {
-        let ops = [create(name), write(name, 0, "abc"), sync(name), rename(name, "other"), rename("other", name)];
+        let ops = [
+            create(name),
+            write(name, 0, "abc"),
+            sync(name),
+            rename(name, "other"),
+            rename("other", name),
+        ];
         steps.extend(ops.map(|op| (op, DONE)));
         steps.push((read(name, 0, 9), bytes(b"abc")));
     }
-    let mut list: Vec<(&str, u64)> = kept.iter().map(|name| (*name, 3)).chain([("old", 0)]).collect();
+    let mut list: Vec<(&str, u64)> =
+        kept.iter().map(|name| (*name, 3)).chain([("old", 0)]).collect();
     list.sort_unstable();
     steps.push((DiskOp::List, files(&list)));
     ("names", steps)
@@ -116,12 +133,35 @@ fn names() -> Case {
 
 fn files_come_and_go() -> Vec<Case> {
     let missing = Err(DiskError::NotFound);
-    let absent = [write("a", 0, "x"), write("a", 0, ""), write("a", NOWHERE, "x"), read("a", 0, 1), sync("a"), remove("a")];
-    let absent = absent.into_iter().chain([rename("a", "b"), rename("a", "a"), truncate("a", 0), truncate("a", NOWHERE)]);
-    let absent = absent.chain([write_sync("a", 0, "x"), write_sync("a", NOWHERE, ""), allocate("a", 0), allocate("a", NOWHERE)]);
+    let absent = [
+        write("a", 0, "x"),
+        write("a", 0, ""),
+        write("a", NOWHERE, "x"),
+        read("a", 0, 1),
+        sync("a"),
+        remove("a"),
+    ];
+    let absent = absent.into_iter().chain([
+        rename("a", "b"),
+        rename("a", "a"),
+        truncate("a", 0),
+        truncate("a", NOWHERE),
+    ]);
+    let absent = absent.chain([
+        write_sync("a", 0, "x"),
+        write_sync("a", NOWHERE, ""),
+        allocate("a", 0),
+        allocate("a", NOWHERE),
+    ]);
     vec![
-        ("nothing is there", absent.map(|op| (op, missing.clone())).chain([(DiskOp::List, files(&[]))]).collect()),
-        ("an empty folder is synced", vec![(DiskOp::SyncDir, DONE), (DiskOp::SyncDir, DONE), (DiskOp::List, files(&[]))]),
+        (
+            "nothing is there",
+            absent.map(|op| (op, missing.clone())).chain([(DiskOp::List, files(&[]))]).collect(),
+        ),
+        (
+            "an empty folder is synced",
+            vec![(DiskOp::SyncDir, DONE), (DiskOp::SyncDir, DONE), (DiskOp::List, files(&[]))],
+        ),
         (
             "created twice",
             vec![
@@ -198,7 +238,16 @@ fn files_come_and_go() -> Vec<Case> {
                     (truncate("B", 100_000), DONE),
                     (
                         DiskOp::List,
-                        files(&[("10", 0), ("9", 8), ("B", 100_000), ("a", 0), ("a.", 0), ("a0", 0), ("b", 0), ("ä", 0)]),
+                        files(&[
+                            ("10", 0),
+                            ("9", 8),
+                            ("B", 100_000),
+                            ("a", 0),
+                            ("a.", 0),
+                            ("a0", 0),
+                            ("b", 0),
+                            ("ä", 0),
+                        ]),
                     ),
                 ])
                 .collect(),
@@ -329,7 +378,9 @@ fn clear(disk: &mut impl Disk) {
 }
 
 fn conforms(arm: &str, disk: &mut impl Disk) {
-    for (name, steps) in files_come_and_go().into_iter().chain(bytes_come_and_go()).chain(segments::cases()) {
+    for (name, steps) in
+        files_come_and_go().into_iter().chain(bytes_come_and_go()).chain(segments::cases())
+    {
         clear(disk);
         for (at, (op, expected)) in steps.iter().enumerate() {
             let found = disk.execute(op);
@@ -350,7 +401,8 @@ fn the_real_disk_conforms() {
 
 #[test]
 fn recorded_disks_conform() {
-    let (mut simulated, mut real) = (Recorder::new(Simulated::default()), Recorder::new(real("recorded")));
+    let (mut simulated, mut real) =
+        (Recorder::new(Simulated::default()), Recorder::new(real("recorded")));
     conforms("simulated, recorded", &mut simulated);
     conforms("real, recorded", &mut real);
     assert!(simulated.executed().len() > 200);
@@ -360,16 +412,22 @@ fn recorded_disks_conform() {
 
 fn op() -> impl Strategy<Value = DiskOp> {
     // `../a` is not a valid name. Without a check, it would create a file beside the folder.
-    let file = || prop::sample::select(vec!["a", "b", "c", "a", "b", "c", "../a"]).prop_map(FileName::from);
+    let file = || {
+        prop::sample::select(vec!["a", "b", "c", "a", "b", "c", "../a"]).prop_map(FileName::from)
+    };
     let bytes = prop::collection::vec(any::<u8>(), 0..1500).prop_map(Bytes::from);
-    let offset = || prop_oneof![6 => 0..3000u64, 2 => 15_000..18_000u64, 1 => u64::MAX - 2000..=u64::MAX];
+    let offset =
+        || prop_oneof![6 => 0..3000u64, 2 => 15_000..18_000u64, 1 => u64::MAX - 2000..=u64::MAX];
     let len = prop_oneof![4 => 0..20_000u64, 1 => Just(u64::MAX)];
     prop_oneof![
         4 => file().prop_map(|file| DiskOp::Create { file }),
-        8 => (file(), offset(), bytes.clone()).prop_map(|(file, offset, bytes)| DiskOp::Write { file, offset, bytes }),
-        2 => (file(), offset(), bytes).prop_map(|(file, offset, bytes)| DiskOp::WriteSync { file, offset, bytes }),
+        8 => (file(), offset(), bytes.clone())
+            .prop_map(|(file, offset, bytes)| DiskOp::Write { file, offset, bytes }),
+        2 => (file(), offset(), bytes)
+            .prop_map(|(file, offset, bytes)| DiskOp::WriteSync { file, offset, bytes }),
         1 => (file(), offset()).prop_map(|(file, len)| DiskOp::Allocate { file, len }),
-        4 => (file(), offset(), len).prop_map(|(file, offset, len)| DiskOp::Read { file, offset, len }),
+        4 => (file(), offset(), len)
+            .prop_map(|(file, offset, len)| DiskOp::Read { file, offset, len }),
         1 => file().prop_map(|file| DiskOp::Sync { file }),
         1 => Just(DiskOp::SyncDir),
         2 => (file(), file()).prop_map(|(from, to)| DiskOp::Rename { from, to }),
@@ -382,7 +440,9 @@ fn op() -> impl Strategy<Value = DiskOp> {
 /// The complete folder, as operations show it.
 fn contents(disk: &mut impl Disk) -> Vec<(FileName, Answer)> {
     let Ok(DiskReply::Files(list)) = disk.execute(&DiskOp::List) else { panic!("not listed") };
-    list.into_iter().map(|(file, len)| (file.clone(), disk.execute(&DiskOp::Read { file, offset: 0, len }))).collect()
+    list.into_iter()
+        .map(|(file, len)| (file.clone(), disk.execute(&DiskOp::Read { file, offset: 0, len })))
+        .collect()
 }
 
 #[test]
@@ -394,7 +454,8 @@ fn both_answer_alike_whatever_is_asked() {
     let outcome = runner.run(&prop::collection::vec(op(), 1..40), |ops| {
         let mut real = real.borrow_mut();
         clear(&mut **real);
-        let (mut real, mut simulated) = (Recorder::new(&mut **real), Recorder::new(Simulated::default()));
+        let (mut real, mut simulated) =
+            (Recorder::new(&mut **real), Recorder::new(Simulated::default()));
         let mut expected = Vec::new();
         for op in &ops {
             let (found, simulated) = (real.execute(op), simulated.execute(op));

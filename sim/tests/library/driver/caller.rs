@@ -17,7 +17,10 @@ pub(super) struct Caller {
 
 impl Caller {
     pub async fn connect(env: &MockEnv, address: &str, hello: &Hello) -> Option<Self> {
-        let mut caller = Self { stream: env.dial(address).await.ok()?, receiver: Receiver::new(Limits::default()) };
+        let mut caller = Self {
+            stream: env.dial(address).await.ok()?,
+            receiver: Receiver::new(Limits::default()),
+        };
         caller.say(|bytes| codec::encode_hello(hello, bytes)).await?;
         Some(caller)
     }
@@ -26,7 +29,8 @@ impl Caller {
     pub async fn ask(&mut self, requests: &[Request]) -> Option<()> {
         self.say(|bytes| {
             for (id, request) in (0..).zip(requests) {
-                codec::encode_request(id, request, &Limits::default(), bytes).expect("a short request");
+                codec::encode_request(id, request, &Limits::default(), bytes)
+                    .expect("a short request");
             }
         })
         .await
@@ -40,9 +44,18 @@ impl Caller {
     pub async fn reply(&mut self) -> Option<(usize, Reply)> {
         loop {
             match self.receiver.next().ok()? {
-                Some(Incoming::Reply { id, reply }) => return Some((usize::try_from(id).ok()?, reply)),
+                Some(Incoming::Reply { id, reply }) => {
+                    return Some((usize::try_from(id).ok()?, reply));
+                }
                 Some(_) => {}
-                None => _ = self.stream.read_buf(self.receiver.buffer()).await.ok().filter(|len| *len > 0)?,
+                None => {
+                    _ = self
+                        .stream
+                        .read_buf(self.receiver.buffer())
+                        .await
+                        .ok()
+                        .filter(|len| *len > 0)?
+                }
             }
         }
     }

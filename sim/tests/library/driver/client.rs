@@ -1,4 +1,5 @@
-//! A test of the driver's client of the whole cluster: it meets mock members, and must keep its promises.
+//! A test of the driver's client of the whole cluster: it meets mock members, and must keep its
+//! promises.
 //!
 //! | the members | the client must |
 //! | --- | --- |
@@ -42,7 +43,8 @@ const SLACK_NS: u64 = 5 * MS;
 /// The time after which the client has dialled and asked each member again.
 const REST: Duration = Duration::from_millis(1_500);
 
-/// The most requests to one member during such a time without a leader. Its pauses double from 10 ms to at least 250 ms.
+/// The most requests to one member during such a time without a leader. Its pauses double from 10
+/// ms to at least 250 ms.
 const SEARCHES_MAX: u64 = 12;
 
 /// More commands than the answers that a session keeps.
@@ -53,10 +55,14 @@ pub(super) async fn judge(env: MockEnv) -> Verdict {
     let (down, cluster) = (cluster.down, Arc::new(Mutex::new(cluster)));
     for member in (1..=MEMBERS).map(NodeId).filter(|member| *member != down).chain([NEWCOMER]) {
         let cluster = Arc::clone(&cluster);
-        env.serve(&address(member), move |stream| cluster::serve(Arc::clone(&cluster), member, stream));
+        env.serve(&address(member), move |stream| {
+            cluster::serve(Arc::clone(&cluster), member, stream)
+        });
     }
-    let addresses = BTreeMap::from_iter((1..=MEMBERS).map(NodeId).map(|member| (member, address(member))));
-    let drill = Drill { client: ClusterClient::new(env.clone(), ClusterId(1), &addresses), env, cluster };
+    let addresses =
+        BTreeMap::from_iter((1..=MEMBERS).map(NodeId).map(|member| (member, address(member))));
+    let drill =
+        Drill { client: ClusterClient::new(env.clone(), ClusterId(1), &addresses), env, cluster };
     drill.meet_storm().await?;
     drill.miss_leader().await?;
     drill.follow_leader().await?;
@@ -65,10 +71,14 @@ pub(super) async fn judge(env: MockEnv) -> Verdict {
 }
 
 fn breaks<T>(property: Property, what: &str) -> Result<T, Box<Violation>> {
-    Err(Violation::new(property, format!("in a drill with mock members, the client of the whole cluster {what}")))
+    Err(Violation::new(
+        property,
+        format!("in a drill with mock members, the client of the whole cluster {what}"),
+    ))
 }
 
-/// Commands and queries are numbers. Those of a storm rise from one request of a caller to the next.
+/// Commands and queries are numbers. Those of a storm rise from one request of a caller to the
+/// next.
 fn bytes_of(number: u64) -> Bytes {
     format!("{number:04}").into()
 }
@@ -87,8 +97,12 @@ impl Drill {
 
     async fn meet_storm(&self) -> Verdict {
         let callers = if self.env.entropy().is_multiple_of(2) { 1 } else { CALLERS };
-        let calls =
-            |caller| madsim::task::spawn(self.clone().call_in_storm(caller * REQUESTS..caller * REQUESTS + REQUESTS / callers));
+        let calls = |caller| {
+            madsim::task::spawn(
+                self.clone()
+                    .call_in_storm(caller * REQUESTS..caller * REQUESTS + REQUESTS / callers),
+            )
+        };
         let mut failed = Vec::new();
         for caller in Vec::from_iter((0..callers).map(calls)) {
             failed.extend(caller.await.expect("nobody aborts it")?);
@@ -97,13 +111,19 @@ impl Drill {
         let mut cluster = self.cluster();
         cluster.elect();
         if let Some(command) = failed.iter().find(|command| cluster.effects.contains(command)) {
-            return breaks(ExactlyOnce, &format!("says that command {command:?} had no effect, and it had one"));
+            return breaks(
+                ExactlyOnce,
+                &format!("says that command {command:?} had no effect, and it had one"),
+            );
         }
         if BTreeSet::from_iter(&cluster.effects).len() < cluster.effects.len() {
             return breaks(ExactlyOnce, "lets a command take effect twice");
         }
         if callers == 1 && !cluster.effects.is_sorted() {
-            return breaks(Linearizability, "lets a command that was given up take effect after the next one");
+            return breaks(
+                Linearizability,
+                "lets a command that was given up take effect after the next one",
+            );
         }
         Ok(())
     }
@@ -112,7 +132,8 @@ impl Drill {
     async fn call_in_storm(self, numbers: Range<u64>) -> Result<Vec<Bytes>, Box<Violation>> {
         let mut failed = Vec::new();
         for request in numbers.map(bytes_of) {
-            let patience_ns = between(self.env.entropy(), 2 * MS, (10 * MS) << (self.env.entropy() % 8));
+            let patience_ns =
+                between(self.env.entropy(), 2 * MS, (10 * MS) << (self.env.entropy() % 8));
             let client = self.client.within(Duration::from_nanos(patience_ns));
             let call = async {
                 if self.env.entropy().is_multiple_of(3) {
@@ -120,16 +141,26 @@ impl Drill {
                 }
                 match client.command(request.clone()).await {
                     Ok(answer) if answer != request => {
-                        return breaks(Linearizability, "gives a command the answer to another one");
+                        return breaks(
+                            Linearizability,
+                            "gives a command the answer to another one",
+                        );
                     }
                     Ok(_) | Err(Failure::Unknown(_)) => {}
                     Err(Failure::OutOfTime(_)) => failed.push(request.clone()),
-                    Err(failure) => return breaks(Liveness, &format!("gives up before its deadline: {failure}")),
+                    Err(failure) => {
+                        return breaks(
+                            Liveness,
+                            &format!("gives up before its deadline: {failure}"),
+                        );
+                    }
                 }
                 Ok(())
             };
             let overdue = |_| breaks(Liveness, "does not end a request at its deadline");
-            timeout(Duration::from_nanos(patience_ns + SLACK_NS), call).await.unwrap_or_else(overdue)?;
+            timeout(Duration::from_nanos(patience_ns + SLACK_NS), call)
+                .await
+                .unwrap_or_else(overdue)?;
         }
         Ok(failed)
     }
@@ -144,9 +175,10 @@ impl Drill {
             _ => ("local ", client.local_query(query.clone()).await.map(|(_, answer)| answer)),
         };
         match answer {
-            Ok(answer) if answer != [way.as_bytes(), query].concat() => {
-                breaks(Linearizability, &format!("answers the {way}query {query:?} with {answer:?}"))
-            }
+            Ok(answer) if answer != [way.as_bytes(), query].concat() => breaks(
+                Linearizability,
+                &format!("answers the {way}query {query:?} with {answer:?}"),
+            ),
             Ok(_) | Err(Failure::OutOfTime(_)) => Ok(()),
             Err(failure) => breaks(Liveness, &format!("ends a query with this failure: {failure}")),
         }
@@ -156,9 +188,13 @@ impl Drill {
         self.change_to(Weather::NoLeader);
         let callers = self.begin_commands(CALLERS, 1);
         sleep(REST).await;
-        let (found, most) = (self.change_to(Weather::Calm).len() as u64, CALLERS + MEMBERS * SEARCHES_MAX);
+        let (found, most) =
+            (self.change_to(Weather::Calm).len() as u64, CALLERS + MEMBERS * SEARCHES_MAX);
         if found > most {
-            return breaks(Liveness, &format!("sends {found} requests while nobody leads, expected at most {most}"));
+            return breaks(
+                Liveness,
+                &format!("sends {found} requests while nobody leads, expected at most {most}"),
+            );
         }
         end_within(callers, 600 * MS, "after an election").await
     }
@@ -166,17 +202,23 @@ impl Drill {
     async fn follow_leader(&self) -> Verdict {
         self.cluster().elect();
         self.change_to(Weather::Calm);
-        end_within(self.begin_commands(1, MEMBERS), 4 * MEMBERS * MS, "with a hint at the leader").await?;
+        end_within(self.begin_commands(1, MEMBERS), 4 * MEMBERS * MS, "with a hint at the leader")
+            .await?;
         let asked = self.change_to(Weather::Calm);
         if asked.len() as u64 > 1 + MEMBERS {
-            return breaks(Liveness, &format!("sends {} requests for {MEMBERS} commands, and has a hint", asked.len()));
+            return breaks(
+                Liveness,
+                &format!("sends {} requests for {MEMBERS} commands, and has a hint", asked.len()),
+            );
         }
         for _ in 0..MEMBERS {
             drop(self.client.reading(Reading::AnyMember).query(Bytes::new()).await);
         }
         let (asked, down) = (self.change_to(Weather::Calm), self.cluster().down);
         match (1..=MEMBERS).map(NodeId).find(|member| *member != down && !asked.contains(member)) {
-            Some(member) => breaks(Liveness, &format!("sends no read to member {member} in its turn")),
+            Some(member) => {
+                breaks(Liveness, &format!("sends no read to member {member} in its turn"))
+            }
             None => Ok(()),
         }
     }
@@ -184,12 +226,18 @@ impl Drill {
     async fn miss_answer(&self) -> Verdict {
         self.change_to(Weather::OneLostAnswer);
         // The first attempt waits for half a second.
-        end_within(self.begin_commands(CALLERS, MANY / (CALLERS - 1)), 650 * MS, "after a lost answer").await
+        end_within(
+            self.begin_commands(CALLERS, MANY / (CALLERS - 1)),
+            650 * MS,
+            "after a lost answer",
+        )
+        .await
     }
 
     async fn find_newcomer(&self) -> Verdict {
         self.cluster().admit_newcomer();
-        end_within(self.begin_commands(1, 1), 2_000 * MS, "under a leader that has joined later").await
+        end_within(self.begin_commands(1, 1), 2_000 * MS, "under a leader that has joined later")
+            .await
     }
 
     /// Changes the weather. Returns the members that were asked in the former one.
@@ -215,7 +263,11 @@ impl Drill {
 }
 
 /// Waits for callers, all of whose commands must succeed in time.
-async fn end_within(callers: Vec<JoinHandle<Result<(), Failure>>>, span_ns: u64, when: &str) -> Verdict {
+async fn end_within(
+    callers: Vec<JoinHandle<Result<(), Failure>>>,
+    span_ns: u64,
+    when: &str,
+) -> Verdict {
     let all = async {
         for caller in callers {
             caller.await.expect("nobody aborts it")?;
@@ -225,6 +277,8 @@ async fn end_within(callers: Vec<JoinHandle<Result<(), Failure>>>, span_ns: u64,
     match timeout(Duration::from_nanos(span_ns), all).await {
         Ok(Ok(())) => Ok(()),
         Ok(Err(failure)) => breaks(Liveness, &format!("gives a command up {when}: {failure}")),
-        Err(_) => breaks(Liveness, &format!("takes more than {span_ns} ns for its commands {when}")),
+        Err(_) => {
+            breaks(Liveness, &format!("takes more than {span_ns} ns for its commands {when}"))
+        }
     }
 }

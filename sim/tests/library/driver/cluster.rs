@@ -1,4 +1,5 @@
-//! Mock members that share one table of sessions. They answer as real members may, and note the commands that take effect.
+//! Mock members that share one table of sessions. They answer as real members may, and note the
+//! commands that take effect.
 
 use std::sync::{Arc, Mutex};
 
@@ -24,22 +25,32 @@ pub(super) const MEMBERS: u64 = 5;
 pub(super) const NEWCOMER: NodeId = NodeId(3 * MEMBERS);
 
 /// Serves a connection to a member until either side hangs up.
-pub(super) async fn serve(cluster: Arc<Mutex<MockCluster>>, member: NodeId, mut stream: DuplexStream) -> Option<()> {
+pub(super) async fn serve(
+    cluster: Arc<Mutex<MockCluster>>,
+    member: NodeId,
+    mut stream: DuplexStream,
+) -> Option<()> {
     let limits = codec::Limits::default();
-    let (mut receiver, mut due, mut late) = (Receiver::new(limits), BytesMut::new(), BytesMut::new());
+    let (mut receiver, mut due, mut late) =
+        (Receiver::new(limits), BytesMut::new(), BytesMut::new());
     while stream.read_buf(receiver.buffer()).await.ok()? > 0 {
         sleep(STEP).await;
         while let Some(incoming) = receiver.next().ok()? {
             match incoming {
                 Incoming::Hello(hello) => {
-                    codec::encode_welcome(&Hello { from: Some(Peer { node: member, ..Peer::default() }), ..hello }, &mut due);
+                    codec::encode_welcome(
+                        &Hello { from: Some(Peer { node: member, ..Peer::default() }), ..hello },
+                        &mut due,
+                    );
                 }
                 Incoming::Request { id, request } => match lock(&cluster).react(member, request) {
                     Reaction::Answer(reply) => {
                         codec::encode_reply(id, &reply, &limits, &mut due).ok()?;
                         due.unsplit(late.split());
                     }
-                    Reaction::LateAnswer(reply) => codec::encode_reply(id, &reply, &limits, &mut late).ok()?,
+                    Reaction::LateAnswer(reply) => {
+                        codec::encode_reply(id, &reply, &limits, &mut late).ok()?
+                    }
                     Reaction::Silence => {}
                     Reaction::HangUp => return None,
                 },
@@ -139,7 +150,13 @@ impl MockCluster {
     pub fn admit_newcomer(&mut self) {
         let name = format!("member{}.{}", self.leader, address(NEWCOMER));
         let before = Configuration::of_voters((1..=MEMBERS).map(NodeId)).expect("voters");
-        self.members = Some(Change::default().voter(NEWCOMER).at(NEWCOMER, name).apply_to(&before).expect("a valid change"));
+        self.members = Some(
+            Change::default()
+                .voter(NEWCOMER)
+                .at(NEWCOMER, name)
+                .apply_to(&before)
+                .expect("a valid change"),
+        );
         self.leader = NEWCOMER;
     }
 
@@ -147,16 +164,23 @@ impl MockCluster {
         self.asked.push(member);
         if let (Request::Members, Some(members)) = (&request, self.members.clone()) {
             let is_lost = !std::mem::replace(&mut self.was_asked_for_members, true);
-            return if is_lost { Reaction::Silence } else { Reaction::Answer(Reply::Members { since: self.index, members }) };
+            return if is_lost {
+                Reaction::Silence
+            } else {
+                Reaction::Answer(Reply::Members { since: self.index, members })
+            };
         }
         let refuse = |why| Reaction::Answer(Reply::Refused(why));
-        let serves = member == self.leader || matches!(request, Request::FollowerQuery { .. } | Request::LocalQuery { .. });
+        let serves = member == self.leader
+            || matches!(request, Request::FollowerQuery { .. } | Request::LocalQuery { .. });
         match self.weather {
             Weather::NoLeader => refuse(Refused::NotLeader { leader: None }),
             Weather::Storm if serves => self.react_in_storm(request),
             Weather::Storm => {
                 let hints = [Some(self.leader), Some(self.any_member()), None];
-                refuse(Refused::NotLeader { leader: hints[usize::try_from(self.draw() % 3).unwrap_or(0)] })
+                refuse(Refused::NotLeader {
+                    leader: hints[usize::try_from(self.draw() % 3).unwrap_or(0)],
+                })
             }
             _ if !serves => refuse(Refused::NotLeader { leader: Some(self.leader) }),
             Weather::OneLostAnswer => {
@@ -196,8 +220,10 @@ impl MockCluster {
     fn carry_out(&mut self, request: Request) -> Reply {
         self.index = self.index.next();
         let index = self.index;
-        let answered =
-            |kind: &str, query: &[u8]| Reply::Answered { applied: index, output: [kind.as_bytes(), query].concat().into() };
+        let answered = |kind: &str, query: &[u8]| Reply::Answered {
+            applied: index,
+            output: [kind.as_bytes(), query].concat().into(),
+        };
         match request {
             Request::Register => {
                 self.sessions.register(SessionId(index.0));
@@ -208,8 +234,11 @@ impl MockCluster {
                     self.effects.push(command.clone());
                     command
                 };
-                match self.sessions.admit(index, session, sequence, first_outstanding, take_effect) {
-                    Admission::New(output) | Admission::Repeated(Some(output)) => Reply::Applied { index, output },
+                match self.sessions.admit(index, session, sequence, first_outstanding, take_effect)
+                {
+                    Admission::New(output) | Admission::Repeated(Some(output)) => {
+                        Reply::Applied { index, output }
+                    }
                     Admission::Repeated(None) => Reply::Forgotten,
                     Admission::Expired => Reply::SessionExpired,
                 }

@@ -1,6 +1,7 @@
 //! The [`Env`] of a test: madsim's tasks and time, connections in memory, and a disk.
 //!
-//! Unlike madsim's TCP, these connections hold few bytes. So a writer waits for a slow reader, or for a narrow link.
+//! Unlike madsim's TCP, these connections hold few bytes. So a writer waits for a slow reader, or
+//! for a narrow link.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -14,7 +15,9 @@ use squall_raft::process::{DiskError, DiskOp, DiskReply};
 use squall_raft::server::env::{Env, Listener, Task};
 use squall_raft::store::format::SegmentId;
 use squall_raft::types::{LocalTime, NodeId};
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream, ReadHalf, WriteHalf, duplex, split};
+use tokio::io::{
+    AsyncReadExt as _, AsyncWriteExt as _, DuplexStream, ReadHalf, WriteHalf, duplex, split,
+};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 use super::lock;
@@ -24,7 +27,8 @@ use squall_sim::entropy::v1::mix;
 /// The time of a disk operation, and of a step on a narrow link.
 pub(super) const STEP: Duration = Duration::from_millis(1);
 
-/// The bytes that a narrow link carries in a step. That is twice the rate which the driver's deadlines expect.
+/// The bytes that a narrow link carries in a step. That is twice the rate which the driver's
+/// deadlines expect.
 const STEP_BYTES: usize = 2 << 10;
 
 /// The bytes that a wide connection holds.
@@ -58,7 +62,10 @@ struct Network {
 
 impl MockEnv {
     pub fn new(key: u64) -> Self {
-        Self { network: Arc::new(Mutex::new(Network { key, ..Network::default() })), storage: Arc::default() }
+        Self {
+            network: Arc::new(Mutex::new(Network { key, ..Network::default() })),
+            storage: Arc::default(),
+        }
     }
 
     /// Another machine on the same network, with an empty disk.
@@ -77,7 +84,11 @@ impl MockEnv {
     }
 
     /// Serves each connection to an address in a task of its own.
-    pub fn serve<F: Future + Send + 'static>(&self, address: &str, serve: impl Fn(DuplexStream) -> F + Send + 'static) {
+    pub fn serve<F: Future + Send + 'static>(
+        &self,
+        address: &str,
+        serve: impl Fn(DuplexStream) -> F + Send + 'static,
+    ) {
         let (mut incoming, env) = (self.bind(address), self.clone());
         self.spawn(async move {
             while let Ok(stream) = incoming.accept().await {
@@ -113,7 +124,10 @@ impl MockEnv {
 }
 
 /// One direction of a narrow link.
-async fn relay(mut from: ReadHalf<DuplexStream>, mut to: WriteHalf<DuplexStream>) -> io::Result<()> {
+async fn relay(
+    mut from: ReadHalf<DuplexStream>,
+    mut to: WriteHalf<DuplexStream>,
+) -> io::Result<()> {
     let mut bytes = [0; STEP_BYTES];
     while let len @ 1.. = from.read(&mut bytes).await? {
         sleep(STEP).await;
@@ -150,7 +164,11 @@ impl Env for MockEnv {
     }
 
     async fn dial(&self, address: &str) -> io::Result<DuplexStream> {
-        let listener = lock(&self.network).listeners.get(address).cloned().ok_or(io::ErrorKind::ConnectionRefused)?;
+        let listener = lock(&self.network)
+            .listeners
+            .get(address)
+            .cloned()
+            .ok_or(io::ErrorKind::ConnectionRefused)?;
         let (here, there) = self.link();
         listener.send(there).map_err(|_| io::ErrorKind::ConnectionRefused)?;
         Ok(here)
@@ -160,7 +178,11 @@ impl Env for MockEnv {
         sleep(STEP).await;
         let mut storage = lock(&self.storage);
         match &op {
-            DiskOp::WriteSync { file, .. } if storage.fails_batches && SegmentId::parse(file).is_some() => Err(DiskError::Io),
+            DiskOp::WriteSync { file, .. }
+                if storage.fails_batches && SegmentId::parse(file).is_some() =>
+            {
+                Err(DiskError::Io)
+            }
             _ => storage.disk.execute(&op, Stamp::default()),
         }
     }

@@ -1,8 +1,10 @@
 //! The driver among mocks, on madsim's executor.
 //!
-//! A run seldom has a rare answer just before a deadline, or a client that reads slowly. A mock does such things all the time.
+//! A run seldom has a rare answer just before a deadline, or a client that reads slowly. A mock
+//! does such things all the time.
 //!
-//! Read next: `env`, then `client` with its mock members in `cluster`, or `servers` with its mock clients in `caller`.
+//! Read next: `env`, then `client` with its mock members in `cluster`, or `servers` with its mock
+//! clients in `caller`.
 
 mod caller;
 mod client;
@@ -33,7 +35,8 @@ fn servers_keep_their_promises_among_mock_clients_and_on_narrow_links() {
 fn with_keys<F: Future<Output = Verdict> + Send + 'static>(keys: u64, judge: fn(MockEnv) -> F) {
     for key in 0..squall_effort::pick(keys / 8, keys) {
         let runtime = Runtime::with_seed_and_config(key, madsim::Config::default());
-        let verdict = runtime.block_on(runtime.create_node().build().spawn(judge(MockEnv::new(key))));
+        let verdict =
+            runtime.block_on(runtime.create_node().build().spawn(judge(MockEnv::new(key))));
         assert_eq!(verdict.expect("nobody aborts it"), Ok(()), "key {key}");
     }
 }

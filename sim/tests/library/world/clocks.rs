@@ -15,7 +15,10 @@ enum Change {
 }
 
 fn changes() -> impl Strategy<Value = Vec<(u64, Change)>> {
-    let change = prop_oneof![(RATE_PPM_MIN..=RATE_PPM_MAX).prop_map(Change::Rate), (0..1u64 << 40).prop_map(Change::Jump),];
+    let change = prop_oneof![
+        (RATE_PPM_MIN..=RATE_PPM_MAX).prop_map(Change::Rate),
+        (0..1u64 << 40).prop_map(Change::Jump),
+    ];
     prop::collection::vec((0..1u64 << 40, change), 0..12)
 }
 
@@ -23,7 +26,11 @@ proptest! {
     #![proptest_config(squall_effort::cases(256))]
 
     #[test]
-    fn time_never_runs_backwards(origin in 0..1u64 << 50, changes in changes(), spans in prop::collection::vec(0..1u64 << 40, 1..20)) {
+    fn time_never_runs_backwards(
+        origin in 0..1u64 << 50,
+        changes in changes(),
+        spans in prop::collection::vec(0..1u64 << 40, 1..20)
+    ) {
         let mut clock = Clock::new(0, origin, 1_000_000);
         let (mut now, mut shown) = (0, clock.local(0));
         for (span, change) in changes {
@@ -46,14 +53,18 @@ proptest! {
 
     #[test]
     fn a_deadline_is_never_early_and_at_most_as_late_as_it_must_be(
-        origin in 0..1u64 << 50, rate in RATE_PPM_MIN..=RATE_PPM_MAX, start in 0..1u64 << 50, span in 0..1u64 << 45,
+        origin in 0..1u64 << 50,
+        rate in RATE_PPM_MIN..=RATE_PPM_MAX,
+        start in 0..1u64 << 50,
+        span in 0..1u64 << 45,
     ) {
         let clock = Clock::new(start, origin, rate);
         let deadline = squall_raft::types::LocalTime(origin + span);
         let due = clock.world(deadline);
         prop_assert!(clock.local(due) >= deadline);
         prop_assert!(due == start || clock.local(due - 1) < deadline);
-        // The reverse direction: converting a time of the world to local time and back never gives a later time.
+        // The reverse direction: converting a time of the world to local time and back never gives
+        // a later time.
         prop_assert!(clock.world(clock.local(start + span)) <= start + span);
     }
 }
@@ -68,18 +79,23 @@ fn the_ends_of_time_are_safe() {
     assert_eq!(Clock::new(0, 0, 5).rate_ppm(), RATE_PPM_MIN);
 }
 
-/// Node 2 hears nothing from the primary, so only its timeout of 200 ms wakes it. Returns the times at which it expires.
+/// Node 2 hears nothing from the primary, so only its timeout of 200 ms wakes it. Returns the times
+/// at which it expires.
 fn impatient(change: impl FnOnce(&mut Toys, &mut Recorder)) -> Vec<u64> {
     let mut recorder = Recorder::default();
     let mut story = Toys::new(2, calm(), &mut recorder);
     assert!(story.world.set_cut(NodeId(1), NodeId(2), true, &mut recorder));
     change(&mut story, &mut recorder);
     story.run_until(2 * SECOND, &mut recorder);
-    let late = |(at_ns, seen): &(u64, &Observation)| matches!(seen, Observation::Impatient { .. }).then_some(*at_ns);
+    let late = |(at_ns, seen): &(u64, &Observation)| {
+        matches!(seen, Observation::Impatient { .. }).then_some(*at_ns)
+    };
     let times: Vec<u64> = recorder.observed(2).filter_map(|seen| late(&seen)).collect();
     for (at_ns, seen) in &recorder.seen {
         let Seen::Timer { node: NodeId(2), local } = seen else { continue };
-        let observed = recorder.observed(2).any(|(then_ns, o)| then_ns == *at_ns && *o == Observation::Impatient { at: *local });
+        let observed = recorder
+            .observed(2)
+            .any(|(then_ns, o)| then_ns == *at_ns && *o == Observation::Impatient { at: *local });
         assert!(observed, "the timer fired and the process saw it");
     }
     times
@@ -88,7 +104,9 @@ fn impatient(change: impl FnOnce(&mut Toys, &mut Recorder)) -> Vec<u64> {
 #[test]
 fn a_rate_changes_when_the_timer_fires() {
     assert_eq!(impatient(|_, _| {}), (1..=10).map(|n| n * 200 * MS).collect::<Vec<_>>());
-    let fast = impatient(|story, recorder| assert!(story.world.set_clock_rate(NodeId(2), 1_200_000, recorder)));
+    let fast = impatient(|story, recorder| {
+        assert!(story.world.set_clock_rate(NodeId(2), 1_200_000, recorder))
+    });
     assert_eq!(fast[0], 166_666_667, "200 ms / 1.2, rounded up");
     assert_eq!(fast.len(), 12);
     let half_way = impatient(|story, recorder| {
@@ -102,8 +120,11 @@ fn a_rate_changes_when_the_timer_fires() {
 
 #[test]
 fn a_jump_forward_fires_the_timer_at_once_or_earlier() {
-    let jump =
-        |by_ns| move |story: &mut Toys, recorder: &mut Recorder| assert!(story.world.shift_clock(NodeId(2), by_ns, recorder));
+    let jump = |by_ns| {
+        move |story: &mut Toys, recorder: &mut Recorder| {
+            assert!(story.world.shift_clock(NodeId(2), by_ns, recorder))
+        }
+    };
     assert_eq!(impatient(jump(50 * MS))[..2], [150 * MS, 350 * MS]);
     assert_eq!(impatient(jump(500 * MS))[..2], [0, 200 * MS]);
 }

@@ -1,4 +1,5 @@
-//! Kill and power loss: the data that survives and the data that does not. Nothing from one boot reaches the next.
+//! Kill and power loss: the data that survives and the data that does not. Nothing from one boot
+//! reaches the next.
 
 use bytes::Bytes;
 use squall_raft::process::{DiskOp, DiskReply};
@@ -9,7 +10,8 @@ use squall_sim::world::Status;
 use super::support::{Recorder, Seen, Toys, calm};
 use super::toy::{MS, Observation, RECORD, SECOND};
 
-const SLOW_FSYNC: squall_sim::disk::DiskWeather = squall_sim::disk::DiskWeather::fixed(20_000, 50_000, 5 * MS);
+const SLOW_FSYNC: squall_sim::disk::DiskWeather =
+    squall_sim::disk::DiskWeather::fixed(20_000, 50_000, 5 * MS);
 
 fn storm(seed: u64, recorder: &mut Recorder) -> Toys {
     let mut story = Toys::new(seed, calm(), recorder);
@@ -50,10 +52,13 @@ fn restart(story: &mut Toys, recorder: &mut Recorder) -> Bytes {
     recovered(recorder)
 }
 
-/// True if every record below a length is complete and as written. There are no retries, so all records differ.
+/// True if every record below a length is complete and as written. There are no retries, so all
+/// records differ.
 fn whole_records(bytes: &[u8], below: u64) -> bool {
     let records = bytes.chunks(16).take(usize::try_from(below / RECORD).unwrap());
-    records.into_iter().all(|record| record.len() == 16 && record[8..] == [0xee; 8] && record[..8] != [0; 8])
+    records
+        .into_iter()
+        .all(|record| record.len() == 16 && record[8..] == [0xee; 8] && record[..8] != [0; 8])
 }
 
 #[test]
@@ -82,7 +87,9 @@ fn a_power_loss_keeps_what_is_synced_and_a_drawn_part_of_the_rest() {
         let mut story = storm(seed, &mut recorder);
         let promised = promised_len(&recorder);
         assert!(story.world.power_loss(NodeId(2), &mut recorder));
-        let Some((_, Seen::Crashed { loss: Some(loss), promised_len: after, .. })) = recorder.seen.last().cloned() else {
+        let Some((_, Seen::Crashed { loss: Some(loss), promised_len: after, .. })) =
+            recorder.seen.last().cloned()
+        else {
             panic!("a power loss is an event");
         };
         assert!(after >= promised);
@@ -104,7 +111,9 @@ fn operations_under_way_at_a_crash_are_executed_or_not() {
         let mut recorder = Recorder::default();
         let mut story = storm(seed, &mut recorder);
         assert!(story.world.kill(NodeId(2), &mut recorder));
-        let Some((_, Seen::Crashed { crash, .. })) = recorder.seen.last() else { panic!("a kill is an event") };
+        let Some((_, Seen::Crashed { crash, .. })) = recorder.seen.last() else {
+            panic!("a kill is an event")
+        };
         assert!(crash.executed <= crash.in_flight);
         if crash.in_flight > 0 {
             executed.push(crash.executed > 0);
@@ -115,13 +124,18 @@ fn operations_under_way_at_a_crash_are_executed_or_not() {
 
 #[test]
 fn nothing_of_a_boot_reaches_the_next() {
-    // The toy process checks that every completion belongs to its own boot. Here it is restarted in the middle of its work.
+    // The toy process checks that every completion belongs to its own boot. Here it is restarted in
+    // the middle of its work.
     for seed in 0..10 {
         let mut recorder = Recorder::default();
         let mut story = storm(seed, &mut recorder);
         for n in 0..20 {
             let node = NodeId(1 + n % 3);
-            assert!(if n % 2 == 0 { story.world.kill(node, &mut recorder) } else { story.world.power_loss(node, &mut recorder) });
+            assert!(if n % 2 == 0 {
+                story.world.kill(node, &mut recorder)
+            } else {
+                story.world.power_loss(node, &mut recorder)
+            });
             assert!(!story.world.kill(node, &mut recorder), "it is dead");
             assert!(story.world.start(node, &mut recorder));
             assert!(!story.world.start(node, &mut recorder), "it runs");

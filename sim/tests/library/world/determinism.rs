@@ -1,4 +1,5 @@
-//! One seed gives one history. The hashes of two worlds differ exactly if the worlds do, and clones are independent.
+//! One seed gives one history. The hashes of two worlds differ exactly if the worlds do, and clones
+//! are independent.
 
 use bytes::Bytes;
 use squall_raft::types::NodeId;
@@ -42,7 +43,11 @@ fn a_clone_and_its_original_run_alike() {
     eventful(&mut clone, &mut ());
     assert_eq!(original.world.hash(), clone.world.hash());
     assert_eq!(original.replies, clone.replies);
-    assert_eq!(original.world.hash(), hash(5), "a clone was taken on the way, which nobody can tell");
+    assert_eq!(
+        original.world.hash(),
+        hash(5),
+        "a clone was taken on the way, which nobody can tell"
+    );
 }
 
 #[test]

@@ -44,7 +44,11 @@ impl Model {
                 self.files[at].1 = self.files[at].0.clone();
             }
             DiskOp::WriteSync { file, offset, bytes } => {
-                self.execute(&DiskOp::Write { file: file.clone(), offset: *offset, bytes: bytes.clone() })?;
+                self.execute(&DiskOp::Write {
+                    file: file.clone(),
+                    offset: *offset,
+                    bytes: bytes.clone(),
+                })?;
                 self.execute(&DiskOp::Sync { file: file.clone() })?;
             }
             DiskOp::Allocate { file, len } => {
@@ -69,7 +73,10 @@ impl Model {
                 self.live.remove(file);
             }
             DiskOp::List => {
-                let list = self.live.iter().map(|(name, at)| (name.clone(), self.files[*at].0.len() as u64));
+                let list = self
+                    .live
+                    .iter()
+                    .map(|(name, at)| (name.clone(), self.files[*at].0.len() as u64));
                 return Ok(DiskReply::Files(list.collect()));
             }
         }
@@ -83,10 +90,13 @@ fn op() -> impl Strategy<Value = DiskOp> {
     let offset = || prop_oneof![0..3000u64, 15_000..18_000u64];
     prop_oneof![
         2 => file().prop_map(|file| DiskOp::Create { file }),
-        8 => (file(), offset(), bytes.clone()).prop_map(|(file, offset, bytes)| DiskOp::Write { file, offset, bytes }),
-        2 => (file(), offset(), bytes).prop_map(|(file, offset, bytes)| DiskOp::WriteSync { file, offset, bytes }),
+        8 => (file(), offset(), bytes.clone())
+            .prop_map(|(file, offset, bytes)| DiskOp::Write { file, offset, bytes }),
+        2 => (file(), offset(), bytes)
+            .prop_map(|(file, offset, bytes)| DiskOp::WriteSync { file, offset, bytes }),
         1 => (file(), offset()).prop_map(|(file, len)| DiskOp::Allocate { file, len }),
-        3 => (file(), offset(), 0..20_000u64).prop_map(|(file, offset, len)| DiskOp::Read { file, offset, len }),
+        3 => (file(), offset(), 0..20_000u64)
+            .prop_map(|(file, offset, len)| DiskOp::Read { file, offset, len }),
         3 => file().prop_map(|file| DiskOp::Sync { file }),
         2 => Just(DiskOp::SyncDir),
         1 => (file(), file()).prop_map(|(from, to)| DiskOp::Rename { from, to }),
@@ -117,10 +127,14 @@ proptest! {
             let mut branch = disk.clone();
             prop_assert_eq!(disk.execute(op, stamp), model.execute(op), "{:?}", op);
             for file in ["a", "b", "c"].map(FileName::from) {
-                let _ = branch.execute(&DiskOp::Write { file: file.clone(), offset: 7, bytes: "elsewhere".into() }, stamp);
+                let _ = branch.execute(
+                    &DiskOp::Write { file: file.clone(), offset: 7, bytes: "elsewhere".into() },
+                    stamp
+                );
                 let _ = branch.execute(&DiskOp::Sync { file }, stamp);
             }
-            let expected = model.durable.iter().map(|(name, at)| (name.clone(), model.files[*at].1.clone()));
+            let expected =
+                model.durable.iter().map(|(name, at)| (name.clone(), model.files[*at].1.clone()));
             prop_assert_eq!(promised(&disk), expected.collect());
         }
     }

@@ -34,7 +34,8 @@ fn run(fault: impl FnOnce(&mut Toys, &mut Recorder)) -> BTreeMap<Label, Fate> {
     fates(&recorder)
 }
 
-/// Messages that both runs sent must have the same fate, except for cuts. There must be many of them, and the runs must differ.
+/// Messages that both runs sent must have the same fate, except for cuts. There must be many of
+/// them, and the runs must differ.
 fn assert_aligned(with: &BTreeMap<Label, Fate>, without: &BTreeMap<Label, Fate>) {
     let common = with.iter().filter_map(|(label, fate)| Some((label, fate, without.get(label)?)));
     let drawn: Vec<_> = common.filter(|(_, one, other)| !one.cut && !other.cut).collect();
@@ -84,7 +85,8 @@ fn loss_on_one_link_leaves_the_other_links() {
 
 #[test]
 fn a_lost_message_takes_its_ordinal() {
-    // If all messages are lost, none is answered. Only the pings remain, and their draws must not change.
+    // If all messages are lost, none is answered. Only the pings remain, and their draws must not
+    // change.
     let all_lost = |story: &mut Toys, recorder: &mut Recorder| {
         for to in [2, 3].map(NodeId) {
             let weather = LinkWeather { loss_ppm: 1_000_000, ..stormy().links };
@@ -93,7 +95,9 @@ fn a_lost_message_takes_its_ordinal() {
     };
     let (with, without) = (run(all_lost), run(|_, _| {}));
     let delays = with.iter().filter(|(label, fate)| label.3 > 0 && fate.lost && label.2 > 500);
-    let again = delays.filter_map(|(label, fate)| Some((fate, without.get(label)?))).filter(|(_, other)| !other.reordered);
+    let again = delays
+        .filter_map(|(label, fate)| Some((fate, without.get(label)?)))
+        .filter(|(_, other)| !other.reordered);
     let checked = again.map(|(fate, other)| assert_eq!(fate.delay_ns, other.delay_ns)).count();
     assert!(checked > 5, "only {checked} messages shared a slot");
 }
@@ -102,14 +106,23 @@ fn a_lost_message_takes_its_ordinal() {
 fn a_clock_offset_leaves_the_message_schedule() {
     let schedule = |offset_ns: u64| {
         let mut recorder = Recorder::default();
-        let mut world =
-            squall_sim::world::World::<Toy>::new(squall_sim::entropy::Entropy::new(3), super::support::configs(3), calm());
+        let mut world = squall_sim::world::World::<Toy>::new(
+            squall_sim::entropy::Entropy::new(3),
+            super::support::configs(3),
+            calm(),
+        );
         assert!(world.set_clock_offset(NodeId(2), offset_ns, &mut recorder));
         let mut story = Toys::with(world, &mut recorder);
         (1..=3).for_each(|n| assert!(story.world.start(NodeId(n), &mut recorder)));
         eventful(&mut story, &mut recorder);
-        let messages = |(_, seen): &(u64, Seen)| matches!(seen, Seen::Sent { .. } | Seen::Delivered { .. });
-        let boots: Vec<_> = recorder.seen.iter().filter(|(_, seen)| matches!(seen, Seen::Booted { .. })).cloned().collect();
+        let messages =
+            |(_, seen): &(u64, Seen)| matches!(seen, Seen::Sent { .. } | Seen::Delivered { .. });
+        let boots: Vec<_> = recorder
+            .seen
+            .iter()
+            .filter(|(_, seen)| matches!(seen, Seen::Booted { .. }))
+            .cloned()
+            .collect();
         let sent: Vec<_> = recorder.seen.into_iter().filter(messages).collect();
         assert!(sent.len() > 1000);
         (sent, boots, story.replies)

@@ -23,7 +23,9 @@ fn what_arrives_is_held_and_delivered_in_order() {
         _ => false,
     };
     assert_eq!(recorder.seen[paused..].iter().filter(of_node_2).count(), 0, "it takes nothing");
-    let held = recorder.seen.iter().filter(|(_, seen)| *seen == Seen::Held { node: NodeId(2) }).count() as u64;
+    let held =
+        recorder.seen.iter().filter(|(_, seen)| *seen == Seen::Held { node: NodeId(2) }).count()
+            as u64;
     assert!(held > 100);
 
     assert!(story.world.resume(NodeId(2), &mut recorder));
@@ -38,12 +40,19 @@ fn what_arrives_is_held_and_delivered_in_order() {
         })
         .collect();
     assert!(pings.is_sorted() && pings.len() > 90);
-    let delivered = recorder.seen[resumed..].iter().filter(|(_, seen)| matches!(seen, Seen::Delivered { to: NodeId(2), .. }));
+    let delivered = recorder.seen[resumed..]
+        .iter()
+        .filter(|(_, seen)| matches!(seen, Seen::Delivered { to: NodeId(2), .. }));
     assert!(delivered.count() as u64 > held / 2, "all at the instant at which it goes on");
     let after = story.world.local_now(NodeId(2)).unwrap();
     assert!(after.0 - before.0 > 900 * MS, "its clock ran on");
-    let timers = recorder.seen[resumed..].iter().filter(|(_, seen)| matches!(seen, Seen::Timer { node: NodeId(2), .. }));
-    assert!(timers.count() <= 1, "a deadline that passed fires once, unless what was held moved it");
+    let timers = recorder.seen[resumed..]
+        .iter()
+        .filter(|(_, seen)| matches!(seen, Seen::Timer { node: NodeId(2), .. }));
+    assert!(
+        timers.count() <= 1,
+        "a deadline that passed fires once, unless what was held moved it"
+    );
     story.run_until(3 * SECOND, &mut recorder);
     let last = recorder.observed(2).last().unwrap().0;
     assert!(last > 3 * SECOND - 100 * MS, "it goes on as before");
@@ -107,7 +116,9 @@ fn a_kill_forgets_what_was_held() {
     let started = recorder.seen.len();
     story.run_until(2 * SECOND, &mut recorder);
     let first = recorder.seen[started..].iter().find_map(|(at_ns, seen)| match seen {
-        Seen::Observed { node: NodeId(2), observation: Observation::Ping { number } } => Some((*at_ns, *number)),
+        Seen::Observed { node: NodeId(2), observation: Observation::Ping { number } } => {
+            Some((*at_ns, *number))
+        }
         _ => None,
     });
     let (at_ns, number) = first.expect("it hears pings again");

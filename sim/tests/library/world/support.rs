@@ -6,7 +6,9 @@ use squall_raft::types::{LocalTime, NodeId};
 use squall_sim::disk::{Crash, DiskWeather, PowerLoss};
 use squall_sim::entropy::Entropy;
 use squall_sim::network::{Fate, LinkWeather};
-use squall_sim::world::{ClientId, DropReason, Observer, RequestHandle, Settings, Step, World, WorldEvent};
+use squall_sim::world::{
+    ClientId, DropReason, Observer, RequestHandle, Settings, Step, World, WorldEvent,
+};
 
 use super::toy::{Config, MS, Message, Observation, Request, SECOND, Toy};
 
@@ -37,7 +39,9 @@ pub struct Recorder {
 impl Recorder {
     pub fn observed(&self, node: u64) -> impl Iterator<Item = (u64, &Observation)> {
         self.seen.iter().filter_map(move |(at_ns, seen)| match seen {
-            Seen::Observed { node: who, observation } if *who == NodeId(node) => Some((*at_ns, observation)),
+            Seen::Observed { node: who, observation } if *who == NodeId(node) => {
+                Some((*at_ns, observation))
+            }
             _ => None,
         })
     }
@@ -50,26 +54,46 @@ fn promised_len(disk: &squall_sim::disk::Disk) -> u64 {
 impl<P: Process<Message = Message, Observation = Observation>> Observer<P> for Recorder {
     fn event(&mut self, at_ns: u64, number: u64, event: WorldEvent<'_, P>) {
         assert_eq!(number, self.seen.len() as u64 + 1, "the recorder must see every event");
-        assert!(self.seen.last().is_none_or(|(before_ns, _)| *before_ns <= at_ns), "time runs backwards");
-        let crashed = |node, crash, loss, disk| Seen::Crashed { node, crash, loss, promised_len: promised_len(disk) };
+        assert!(
+            self.seen.last().is_none_or(|(before_ns, _)| *before_ns <= at_ns),
+            "time runs backwards"
+        );
+        let crashed = |node, crash, loss, disk| Seen::Crashed {
+            node,
+            crash,
+            loss,
+            promised_len: promised_len(disk),
+        };
         let seen = match event {
             WorldEvent::Sent { from, to, message, fate, due_ns } => {
                 Seen::Sent { from, to, message: message.clone(), fate, due_ns }
             }
-            WorldEvent::Delivered { from, to, message, copy, .. } => Seen::Delivered { from, to, message: message.clone(), copy },
+            WorldEvent::Delivered { from, to, message, copy, .. } => {
+                Seen::Delivered { from, to, message: message.clone(), copy }
+            }
             WorldEvent::Dropped { from, to, why, .. } => Seen::Dropped { from, to, why },
             WorldEvent::Held { node, .. } => Seen::Held { node },
             WorldEvent::ConnectionReset { in_flight, .. } => Seen::Reset { in_flight },
-            WorldEvent::DiskDone { node, what: DiskOp::Sync { .. } | DiskOp::SyncDir, result: Ok(_), disk, .. } => {
-                Seen::Synced { node, promised_len: promised_len(disk) }
-            }
+            WorldEvent::DiskDone {
+                node,
+                what: DiskOp::Sync { .. } | DiskOp::SyncDir,
+                result: Ok(_),
+                disk,
+                ..
+            } => Seen::Synced { node, promised_len: promised_len(disk) },
             WorldEvent::DiskDone { node, .. } => Seen::DiskDone { node },
-            WorldEvent::RequestDelivered { to, handle, copy, .. } => Seen::RequestDelivered { to, handle, copy },
-            WorldEvent::Observed { node, observation } => Seen::Observed { node, observation: observation.clone() },
+            WorldEvent::RequestDelivered { to, handle, copy, .. } => {
+                Seen::RequestDelivered { to, handle, copy }
+            }
+            WorldEvent::Observed { node, observation } => {
+                Seen::Observed { node, observation: observation.clone() }
+            }
             WorldEvent::TimerFired { node, local } => Seen::Timer { node, local },
             WorldEvent::Booted { node, boot } => Seen::Booted { node, boot },
             WorldEvent::Killed { node, crash, disk } => crashed(node, crash, None, disk),
-            WorldEvent::PowerLost { node, crash, loss, disk } => crashed(node, crash, Some(loss.clone()), disk),
+            WorldEvent::PowerLost { node, crash, loss, disk } => {
+                crashed(node, crash, Some(loss.clone()), disk)
+            }
             WorldEvent::Resumed { node, waiting } => Seen::Resumed { node, waiting },
             _ => Seen::Other,
         };
@@ -99,7 +123,8 @@ pub fn stormy() -> Settings {
 }
 
 pub fn configs(nodes: u64) -> Vec<(NodeId, Config)> {
-    let config = |n| Config { me: NodeId(n), nodes, ping_interval_ns: 20 * MS, patience_ns: 200 * MS };
+    let config =
+        |n| Config { me: NodeId(n), nodes, ping_interval_ns: 20 * MS, patience_ns: 200 * MS };
     (1..=nodes).map(|n| (NodeId(n), config(n))).collect()
 }
 
@@ -139,7 +164,9 @@ impl<P: Process<Request = Request, Reply = u64>> Story<P> {
         while self.world.next_at().is_some_and(|next_ns| next_ns <= at_ns) {
             match self.world.step(observer) {
                 Step::External { token } => self.ask(token, observer),
-                Step::Reply { handle, reply, .. } => self.replies.push((self.world.now(), handle, reply)),
+                Step::Reply { handle, reply, .. } => {
+                    self.replies.push((self.world.now(), handle, reply))
+                }
                 Step::Idle | Step::Internal | Step::AtDiskOp { .. } => {}
             }
         }
@@ -147,7 +174,8 @@ impl<P: Process<Request = Request, Reply = u64>> Story<P> {
 
     fn ask(&mut self, token: u64, observer: &mut impl Observer<P>) {
         let client = ClientId(u32::try_from(token % 2).unwrap());
-        let request = if token % 4 == 3 { Request::Count } else { Request::Append((self.record)(token)) };
+        let request =
+            if token % 4 == 3 { Request::Count } else { Request::Append((self.record)(token)) };
         assert!(self.world.request(client, RequestHandle(token), NodeId(1), request, observer));
         self.world.wake_at(self.world.now() + self.interval_ns, token + 1, observer);
     }

@@ -1,7 +1,7 @@
 //! A process that is not Raft: one fixed primary copies records to the disks of all nodes.
 //!
-//! The primary pings the others at an interval, and they complain if a ping is missing. A record is written and synced on every
-//! node. A majority of acknowledgements answers the client.
+//! The primary pings the others at an interval, and they complain if a ping is missing. A record is
+//! written and synced on every node. A majority of acknowledgements answers the client.
 //!
 //! The process never repairs anything. Its purpose is to use every feature of the world.
 
@@ -10,7 +10,8 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 use squall_raft::hash_encoding::{HashEncode, Sink};
 use squall_raft::process::{
-    Boot, DiskOp, DiskReply, Effect, Effects, FileName, Input, Label, Lane, MessageLabel, OpId, Process, RequestId,
+    Boot, DiskOp, DiskReply, Effect, Effects, FileName, Input, Label, Lane, MessageLabel, OpId,
+    Process, RequestId,
 };
 use squall_raft::types::{LocalTime, NodeId};
 
@@ -98,7 +99,11 @@ impl Toy {
 
     fn write(&mut self, count: u64, record: Bytes, out: Out<'_>) {
         let file = self.file.clone();
-        self.disk(DiskOp::Write { file: file.clone(), offset: (count - 1) * RECORD, bytes: record }, Purpose::Write, out);
+        self.disk(
+            DiskOp::Write { file: file.clone(), offset: (count - 1) * RECORD, bytes: record },
+            Purpose::Write,
+            out,
+        );
         self.disk(DiskOp::Sync { file }, Purpose::Sync { count }, out);
     }
 
@@ -121,7 +126,9 @@ impl Toy {
     fn listed(&mut self, files: &[(FileName, u64)], out: Out<'_>) {
         let file = self.file.clone();
         match files.first() {
-            Some((_, len)) => self.disk(DiskOp::Read { file, offset: 0, len: *len }, Purpose::Recover, out),
+            Some((_, len)) => {
+                self.disk(DiskOp::Read { file, offset: 0, len: *len }, Purpose::Recover, out)
+            }
             None => {
                 self.disk(DiskOp::Create { file }, Purpose::Write, out);
                 self.disk(DiskOp::SyncDir, Purpose::Prepare, out);
@@ -173,7 +180,10 @@ impl Toy {
                 let count = self.count;
                 self.open.push_back(Open { count, request: id, copies: 0 });
                 for to in self.others() {
-                    out.push(Effect::Send { to, message: Message::Append { count, record: record.clone() } });
+                    out.push(Effect::Send {
+                        to,
+                        message: Message::Append { count, record: record.clone() },
+                    });
                 }
                 self.write(count, record, out);
             }
@@ -203,7 +213,8 @@ impl Process for Toy {
     type Observation = Observation;
 
     fn boot(config: Config, boot: Boot, out: Out<'_>) -> Self {
-        let wait_ns = if config.me == NodeId(1) { config.ping_interval_ns } else { config.patience_ns };
+        let wait_ns =
+            if config.me == NodeId(1) { config.ping_interval_ns } else { config.patience_ns };
         let mut toy = Self {
             config,
             boot,
@@ -225,7 +236,9 @@ impl Process for Toy {
             Input::Timer => self.timer(now, out),
             Input::Message { from, message } => self.message(now, from, message, out),
             Input::Request { id, request } => self.request(id, request, out),
-            Input::Requests(requests) => requests.into_iter().for_each(|(id, request)| self.request(id, request, out)),
+            Input::Requests(requests) => {
+                requests.into_iter().for_each(|(id, request)| self.request(id, request, out))
+            }
             Input::DiskDone { op, result } => {
                 assert_eq!(op.boot, self.boot.number, "a completion of another boot");
                 self.disk_done(result.expect("disks do not fail here"), out);

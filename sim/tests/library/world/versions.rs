@@ -108,12 +108,19 @@ fn two_versions_run_in_one_cluster_and_one_is_upgraded() {
     let config = |(id, config): (NodeId, Config)| {
         (id, if id == NodeId(3) { EitherConfig::New(config) } else { EitherConfig::Old(config) })
     };
-    let world = World::<Either>::new(Entropy::new(4), configs(3).into_iter().map(config).collect(), calm());
+    let world =
+        World::<Either>::new(Entropy::new(4), configs(3).into_iter().map(config).collect(), calm());
     let mut story = Story::with(world, &mut recorder);
     (1..=3).for_each(|n| assert!(story.world.start(NodeId(n), &mut recorder)));
     story.run_until(SECOND, &mut recorder);
     let new_pongs = |recorder: &Recorder, node: u64| {
-        let new = |(_, seen): &&(u64, Seen)| matches!(seen, Seen::Sent { from, message: Message::Pong { number: NEW_NUMBERS.. }, .. } if *from == NodeId(node));
+        let new = |(_, seen): &&(u64, Seen)| {
+            matches!(
+                seen,
+                Seen::Sent { from, message: Message::Pong { number: NEW_NUMBERS.. }, .. }
+                    if *from == NodeId(node)
+            )
+        };
         recorder.seen.iter().filter(new).count()
     };
     assert!(new_pongs(&recorder, 3) > 20);
@@ -122,7 +129,11 @@ fn two_versions_run_in_one_cluster_and_one_is_upgraded() {
     assert!(before > 100);
 
     assert!(story.world.kill(NodeId(2), &mut recorder));
-    assert!(story.world.reconfigure(NodeId(2), EitherConfig::New(configs(3)[1].1.clone()), &mut recorder));
+    assert!(story.world.reconfigure(
+        NodeId(2),
+        EitherConfig::New(configs(3)[1].1.clone()),
+        &mut recorder
+    ));
     assert!(story.world.start(NodeId(2), &mut recorder));
     story.run_until(2 * SECOND, &mut recorder);
     assert!(new_pongs(&recorder, 2) > 20, "the new version runs on the old one's disk");

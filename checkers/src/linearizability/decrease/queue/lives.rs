@@ -1,7 +1,8 @@
 //! The life of each value in a queue: the times at which it can have been enqueued, and dequeued.
 //!
-//! A value that was never dequeued counts as dequeued after all events, like all others that remain. So every life has
-//! both ends. An enqueue or dequeue that had not returned counts only if the other end requires it.
+//! A value that was never dequeued counts as dequeued after all events, like all others that
+//! remain. So every life has both ends. An enqueue or dequeue that had not returned counts only if
+//! the other end requires it.
 //! Not here: the order of lives (`peel`).
 
 use super::super::super::partition::Partition;
@@ -37,7 +38,12 @@ pub(super) struct Lives {
 
 impl Lives {
     /// `None` if a value was dequeued twice, or never enqueued.
-    pub(super) fn new(calls: &QueueCalls, partition: &Partition, end: u32, in_flight: InFlight) -> Option<Self> {
+    pub(super) fn new(
+        calls: &QueueCalls,
+        partition: &Partition,
+        end: u32,
+        in_flight: InFlight,
+    ) -> Option<Self> {
         let mut lives = vec![NOTHING; calls.values];
         let (mut empty, mut unknown) = (Vec::new(), Vec::new());
         for ((operation, op), call) in (0..).zip(&partition.ops).zip(&calls.calls) {
@@ -55,10 +61,12 @@ impl Lives {
         }
         unknown.sort_unstable();
         lives.retain(|life| {
-            (life.put.is_certain() && !(mutant!(WhatStaysNeverCame) && life.dequeue == NONE)) || life.taken.is_certain()
+            (life.put.is_certain() && !(mutant!(WhatStaysNeverCame) && life.dequeue == NONE))
+                || life.taken.is_certain()
         });
         for life in &mut lives {
-            let by_any = unknown.first().filter(|_| in_flight == InFlight::ByAny && life.is_in_flight());
+            let by_any =
+                unknown.first().filter(|_| in_flight == InFlight::ByAny && life.is_in_flight());
             if let Some((from, _)) = by_any {
                 life.taken.from = life.taken.from.min(*from);
             }
@@ -74,7 +82,8 @@ impl Life {
         if window.is_certain() && self.taken.is_certain() && !mutant!(DequeuedTwiceIsOnce) {
             return None;
         }
-        // Of two dequeues that had not returned, the one invoked first can do everything that the other can.
+        // Of two dequeues that had not returned, the one invoked first can do everything that the
+        // other can.
         if window.is_certain() || (!self.taken.is_certain() && window.from < self.taken.from) {
             (self.dequeue, self.taken) = (operation, window);
         }
@@ -86,9 +95,9 @@ impl Life {
         self.dequeue != NONE && !self.taken.is_certain()
     }
 
-    /// Moves the dequeue after the enqueue; `None` if the value was never enqueued. If the dequeue had returned before
-    /// that, the value waits for itself in `peel`, so there is no order. A value that left before another one came goes
-    /// first.
+    /// Moves the dequeue after the enqueue; `None` if the value was never enqueued. If the dequeue
+    /// had returned before that, the value waits for itself in `peel`, so there is no order. A
+    /// value that left before another one came goes first.
     fn narrow(&mut self) -> Option<()> {
         self.taken.from = self.taken.from.max(self.put.from);
         (self.enqueue != NONE).then_some(())

@@ -1,8 +1,8 @@
 //! Queues: the operations by value, and the verdict.
 //!
-//! Dequeues of unknown outcome may have taken values that no other dequeue took. It is unknown which one took which
-//! value, but that does not matter: the next such value is assigned to the dequeue that was invoked first (`peel`,
-//! `unordered`).
+//! Dequeues of unknown outcome may have taken values that no other dequeue took. It is unknown
+//! which one took which value, but that does not matter: the next such value is assigned to the
+//! dequeue that was invoked first (`peel`, `unordered`).
 //!
 //! Not here: whether there is an order (`lives`, `peel`, `unordered`, `order`).
 //! Read next: `lives`.
@@ -64,7 +64,8 @@ impl QueueCalls {
     }
 }
 
-/// The dequeues that may have taken a value whose own dequeue had not returned by the end of a prefix.
+/// The dequeues that may have taken a value whose own dequeue had not returned by the end of a
+/// prefix.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum InFlight {
     /// Only its own dequeue, if any.
@@ -74,19 +75,26 @@ enum InFlight {
 }
 
 pub(super) fn judge(object: &dyn Object) -> Option<Result<Vec<u32>, u32>> {
-    let by = |leaves| Some((QueueCalls::new(object.all(|operation| object.queueing(operation, leaves)))?, leaves));
+    let by = |leaves| {
+        Some((QueueCalls::new(object.all(|operation| object.queueing(operation, leaves)))?, leaves))
+    };
     let (calls, leaves) = by(Leaves::Oldest).or_else(|| by(Leaves::Any))?;
     decide(&calls, leaves, object.partition())
 }
 
-fn decide(calls: &QueueCalls, leaves: Leaves, partition: &Partition) -> Option<Result<Vec<u32>, u32>> {
+fn decide(
+    calls: &QueueCalls,
+    leaves: Leaves,
+    partition: &Partition,
+) -> Option<Result<Vec<u32>, u32>> {
     let end = u32::try_from(partition.events.len()).ok()?;
     let order = |end, in_flight| Lives::new(calls, partition, end, in_flight)?.order(leaves);
     if let Some(order) = order(end, InFlight::AsAnswered) {
         return Some(Ok(order));
     }
     let (_, operation) = partition.first_death(|end| order(end, InFlight::AsAnswered).is_some())?;
-    // The prefix before this return has an order. Check that this one has none, even if a dequeue in flight took nothing.
+    // The prefix before this return has an order. Check that this one has none, even if a dequeue
+    // in flight took nothing.
     let after = partition.ops[operation as usize].returned + 1;
     let is_dead = !calls.has_unknown || order(after, InFlight::ByAny).is_none();
     is_dead.then_some(Err(operation))

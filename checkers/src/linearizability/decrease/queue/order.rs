@@ -1,8 +1,8 @@
 //! Builds an order of the operations on a queue from an order of its values.
 //!
-//! A dequeue that found nothing needs a gap between events in which no value was certainly in the queue. Such a gap cuts
-//! the history in two. Every value can live on one side of it, as early as possible, and the order of the values stays
-//! right on either side.
+//! A dequeue that found nothing needs a gap between events in which no value was certainly in the
+//! queue. Such a gap cuts the history in two. Every value can live on one side of it, as early as
+//! possible, and the order of the values stays right on either side.
 //! Not here: the order of values (`peel`, `unordered`).
 
 use super::super::super::object::Leaves;
@@ -40,7 +40,12 @@ impl Lives {
                 steps.push((slot, taken, 1, rank, life.dequeue));
             }
         }
-        steps.extend(moments.iter().enumerate().map(|(slot, (gap, operation))| (slot, *gap, 2, 0, *operation)));
+        steps.extend(
+            moments
+                .iter()
+                .enumerate()
+                .map(|(slot, (gap, operation))| (slot, *gap, 2, 0, *operation)),
+        );
         steps.sort_unstable();
         Some(steps.into_iter().map(|(.., operation)| operation).collect())
     }
@@ -52,8 +57,11 @@ fn moments(lives: &[Life], dequeues: &[(Window, u32)]) -> Option<Vec<(u32, u32)>
         return Some(Vec::new());
     }
     // Values are certainly in the queue from the first gap up to, not including, the second one.
-    let mut there: Vec<(u32, u32)> =
-        lives.iter().map(|life| (life.put.to.saturating_add(1), life.taken.from)).filter(|(from, to)| from < to).collect();
+    let mut there: Vec<(u32, u32)> = lives
+        .iter()
+        .map(|life| (life.put.to.saturating_add(1), life.taken.from))
+        .filter(|(from, to)| from < to)
+        .collect();
     there.sort_unstable();
     there.dedup_by(|next, last| {
         let is_joined = next.0 <= last.1;

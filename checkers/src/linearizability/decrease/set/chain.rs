@@ -1,7 +1,7 @@
 //! Reads of a whole set that only grows, ordered by the elements that they saw.
 //!
-//! Of two reads, one must have seen all elements that the other one saw. So they form a chain, and each element has a
-//! rank: that of the first read in the chain that saw it.
+//! Of two reads, one must have seen all elements that the other one saw. So they form a chain, and
+//! each element has a rank: that of the first read in the chain that saw it.
 //! Not here: real time (`growing`).
 
 use super::super::super::partition::{Event, Partition};
@@ -45,7 +45,8 @@ impl Chain {
             }
             reads.extend(operations.iter().map(|operation| (rank, *operation)));
         }
-        let mut elements: Vec<(u32, u32)> = (0..).zip(rank_of).map(|(element, rank)| (rank, element)).collect();
+        let mut elements: Vec<(u32, u32)> =
+            (0..).zip(rank_of).map(|(element, rank)| (rank, element)).collect();
         elements.sort_unstable();
         Self { breaks_after, elements, reads }
     }
@@ -56,7 +57,8 @@ fn fits(links: &BTreeMap<usize, (&[u32], Vec<u32>)>, seen: &[u32]) -> bool {
     let less = links.range(..=seen.len()).next_back();
     let more = links.range((Bound::Excluded(seen.len()), Bound::Unbounded)).next();
     let more = more.filter(|_| !mutant!(ReadsThatSawMoreAreForgotten));
-    less.is_none_or(|(_, (less, _))| is_within(less, seen)) && more.is_none_or(|(_, (more, _))| is_within(seen, more))
+    less.is_none_or(|(_, (less, _))| is_within(less, seen))
+        && more.is_none_or(|(_, (more, _))| is_within(seen, more))
 }
 
 /// Returns whether `many` contains all of `few`. Both are in ascending order.

@@ -1,7 +1,7 @@
 //! Sets: the operations by element, and the verdict.
 //!
-//! Not here: whether there is an order, if no operation reads the whole set (`elements`), or if nothing is removed
-//! (`chain`, `growing`). If both kinds occur, the algorithm declines.
+//! Not here: whether there is an order, if no operation reads the whole set (`elements`), or if
+//! nothing is removed (`chain`, `growing`). If both kinds occur, the algorithm declines.
 //! Read next: `elements`, `chain`.
 
 mod chain;
@@ -49,17 +49,26 @@ impl SetCalls {
         let mut reads = Vec::new();
         for membership in memberships {
             let call = match membership {
-                Membership::Add { element, changed: None | Some(true) } => SetCall::Add(numbers.number(element)),
-                Membership::Remove { element, changed: None } => SetCall::Remove(numbers.number(element)),
-                Membership::Remove { element, changed: Some(true) } => SetCall::TakeOut(numbers.number(element)),
-                Membership::Add { element, changed: Some(false) } | Membership::Contains { element, answer: true } => {
+                Membership::Add { element, changed: None | Some(true) } => {
+                    SetCall::Add(numbers.number(element))
+                }
+                Membership::Remove { element, changed: None } => {
+                    SetCall::Remove(numbers.number(element))
+                }
+                Membership::Remove { element, changed: Some(true) } => {
+                    SetCall::TakeOut(numbers.number(element))
+                }
+                Membership::Add { element, changed: Some(false) }
+                | Membership::Contains { element, answer: true } => {
                     SetCall::Present(numbers.number(element))
                 }
-                Membership::Remove { element, changed: Some(false) } | Membership::Contains { element, answer: false } => {
+                Membership::Remove { element, changed: Some(false) }
+                | Membership::Contains { element, answer: false } => {
                     SetCall::Absent(numbers.number(element))
                 }
                 Membership::All(elements) => {
-                    let mut seen: Vec<u32> = elements.into_iter().map(|element| numbers.number(element)).collect();
+                    let mut seen: Vec<u32> =
+                        elements.into_iter().map(|element| numbers.number(element)).collect();
                     seen.sort_unstable();
                     reads.push(seen);
                     SetCall::All(position(reads.len() - 1))
@@ -96,7 +105,10 @@ pub(super) fn judge(object: &dyn Object) -> Option<Result<Vec<u32>, u32>> {
 }
 
 /// Returns the verdict. `order` returns an order for a prefix of the events, given its length.
-fn decide(partition: &Partition, order: impl Fn(u32) -> Option<Vec<u32>>) -> Option<Result<Vec<u32>, u32>> {
+fn decide(
+    partition: &Partition,
+    order: impl Fn(u32) -> Option<Vec<u32>>,
+) -> Option<Result<Vec<u32>, u32>> {
     match order(u32::try_from(partition.events.len()).ok()?) {
         Some(order) => Some(Ok(order)),
         None => Some(Err(partition.first_death(|end| order(end).is_some())?.1)),

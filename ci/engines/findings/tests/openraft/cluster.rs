@@ -7,10 +7,13 @@ use std::rc::Rc;
 use std::sync::Once;
 use std::time::Duration;
 
-use openraft::error::{Infallible, InstallSnapshotError, RPCError, RaftError, RemoteError, Unreachable};
+use openraft::error::{
+    Infallible, InstallSnapshotError, RPCError, RaftError, RemoteError, Unreachable,
+};
 use openraft::network::RPCOption;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, InstallSnapshotResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, InstallSnapshotResponse,
+    VoteRequest, VoteResponse,
 };
 use openraft::{AnyError, Config, EmptyNode, Raft, RaftNetwork, RaftNetworkFactory};
 
@@ -45,7 +48,8 @@ pub struct Cluster {
     pub refuses: Cell<bool>,
 }
 
-/// Runs a test with voters from 1 on, of which node 1 leads. They campaign only on request, and keep some entries after a snapshot.
+/// Runs a test with voters from 1 on, of which node 1 leads. They campaign only on request, and
+/// keep some entries after a snapshot.
 pub fn with_cluster(voters: u64, kept: u64, test: impl AsyncFnOnce(Rc<Cluster>)) {
     static HOOK: Once = Once::new();
     HOOK.call_once(|| {
@@ -55,9 +59,17 @@ pub fn with_cluster(voters: u64, kept: u64, test: impl AsyncFnOnce(Rc<Cluster>))
             print(info);
         }));
     });
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_time()
+        .start_paused(true)
+        .build()
+        .unwrap();
     tokio::task::LocalSet::new().block_on(&runtime, async {
-        let cluster = Rc::new(Cluster { nodes: RefCell::default(), is_lost: Cell::new(|_| false), refuses: Cell::new(false) });
+        let cluster = Rc::new(Cluster {
+            nodes: RefCell::default(),
+            is_lost: Cell::new(|_| false),
+            refuses: Cell::new(false),
+        });
         for id in 1..=voters {
             let config = Config {
                 enable_elect: false,
@@ -66,13 +78,22 @@ pub fn with_cluster(voters: u64, kept: u64, test: impl AsyncFnOnce(Rc<Cluster>))
                 ..Config::default()
             };
             let store = Store::default();
-            let raft =
-                Raft::new(id, config.into(), Link(Rc::clone(&cluster), id, 0), store.clone(), store.clone()).await.unwrap();
+            let raft = Raft::new(
+                id,
+                config.into(),
+                Link(Rc::clone(&cluster), id, 0),
+                store.clone(),
+                store.clone(),
+            )
+            .await
+            .unwrap();
             cluster.nodes.borrow_mut().push((raft, store));
         }
         cluster.node(1).initialize(BTreeSet::from_iter(1..=voters)).await.unwrap();
         pass(1_000).await;
-        tokio::time::timeout(Duration::from_secs(600), test(cluster)).await.expect("a test that ends");
+        tokio::time::timeout(Duration::from_secs(600), test(cluster))
+            .await
+            .expect("a test that ends");
     });
 }
 
@@ -116,13 +137,26 @@ impl RaftNetworkFactory<Types> for Link {
 type Answer<T, E = Infallible> = Result<T, RPCError<u64, EmptyNode, RaftError<u64, E>>>;
 
 impl RaftNetwork<Types> for Link {
-    async fn append_entries(&mut self, request: AppendEntriesRequest<Types>, _: RPCOption) -> Answer<AppendEntriesResponse<u64>> {
-        let receiver = self.receiver(request.entries.last().map(|entry| entry.log_id.index)).await?;
-        Ok(receiver.append_entries(request).await.map_err(|error| RemoteError::new(self.2, error))?)
+    async fn append_entries(
+        &mut self,
+        request: AppendEntriesRequest<Types>,
+        _: RPCOption,
+    ) -> Answer<AppendEntriesResponse<u64>> {
+        let receiver =
+            self.receiver(request.entries.last().map(|entry| entry.log_id.index)).await?;
+        Ok(receiver
+            .append_entries(request)
+            .await
+            .map_err(|error| RemoteError::new(self.2, error))?)
     }
 
     async fn vote(&mut self, request: VoteRequest<u64>, _: RPCOption) -> Answer<VoteResponse<u64>> {
-        Ok(self.receiver(None).await?.vote(request).await.map_err(|error| RemoteError::new(self.2, error))?)
+        Ok(self
+            .receiver(None)
+            .await?
+            .vote(request)
+            .await
+            .map_err(|error| RemoteError::new(self.2, error))?)
     }
 
     async fn install_snapshot(
@@ -130,6 +164,11 @@ impl RaftNetwork<Types> for Link {
         request: InstallSnapshotRequest<Types>,
         _: RPCOption,
     ) -> Answer<InstallSnapshotResponse<u64>, InstallSnapshotError> {
-        Ok(self.receiver(None).await?.install_snapshot(request).await.map_err(|error| RemoteError::new(self.2, error))?)
+        Ok(self
+            .receiver(None)
+            .await?
+            .install_snapshot(request)
+            .await
+            .map_err(|error| RemoteError::new(self.2, error))?)
     }
 }

@@ -1,4 +1,5 @@
-//! The findings in openraft, with openraft alone. A test passes if the release behaves as `sim/docs/findings.md` says.
+//! The findings in openraft, with openraft alone. A test passes if the release behaves as
+//! `sim/docs/findings.md` says.
 #![expect(clippy::disallowed_macros, reason = "each test collects the panics of its own thread")]
 
 mod cluster;
@@ -53,7 +54,8 @@ fn o2_a_leader_that_is_told_to_campaign_overwrites_a_write_and_acknowledges_it()
 #[test]
 fn o3_the_replication_of_a_former_leader_panics_at_entries_that_are_gone() {
     with_cluster(3, 0, async |cluster| {
-        // Node 1 is cut off with a last entry, and tries again after each 500 ms. The new leader's snapshot removes that entry.
+        // Node 1 is cut off with a last entry, and tries again after each 500 ms. The new leader's
+        // snapshot removes that entry.
         cluster.is_lost.set(|call| call.from == 1 && call.last != Some(2) || call.to == 1);
         cluster.refuses.set(true);
         cluster.node(1).client_write(()).await.unwrap();
@@ -82,7 +84,8 @@ fn o4_a_node_does_not_start_after_a_crash_while_it_installs_a_snapshot() {
         // The log is purged before the snapshot is there.
         let (store, config) = (cluster.store(3).after_crash(), cluster.node(3).config().clone());
         assert!(store.0.borrow().purged.is_some() && store.0.borrow().snapshot.is_none());
-        let error = Raft::new(3, config, Link(cluster, 3, 0), store.clone(), store).await.err().unwrap();
+        let error =
+            Raft::new(3, config, Link(cluster, 3, 0), store.clone(), store).await.err().unwrap();
         assert!(error.to_string().contains("Failed to get log entries"), "{error}");
     });
 }
@@ -100,14 +103,19 @@ fn o5_nobody_is_elected_if_only_the_leaving_leader_has_the_last_step_of_a_change
         pass(1_000).await;
         cluster.is_lost.set(|_| false);
         pass(300_000).await;
-        assert!(!cluster.leads(1) && !cluster.leads(2) && cluster.node(2).metrics().borrow().current_term > 100);
+        assert!(
+            !cluster.leads(1)
+                && !cluster.leads(2)
+                && cluster.node(2).metrics().borrow().current_term > 100
+        );
     });
 }
 
 #[test]
 fn o6_a_leader_shuts_down_if_a_follower_with_a_higher_vote_needs_a_snapshot() {
     with_cluster(3, 0, async |cluster| {
-        // The purge waits until the append to node 3 times out. During the purge, a heartbeat meets the higher vote.
+        // The purge waits until the append to node 3 times out. During the purge, a heartbeat meets
+        // the higher vote.
         cluster.is_lost.set(|call| call.to == 3 && call.last.is_some() || call.from == 3);
         cluster.store(1).0.borrow_mut().purge_ms = 10;
         cluster.node(1).client_write(()).await.unwrap();
@@ -154,7 +162,8 @@ fn o9_a_restarted_leader_confirms_a_read_of_less_than_a_follower_has_applied() {
         assert_eq!(cluster.node(2).metrics().borrow().last_applied.unwrap().index, 2);
 
         let (store, config) = (cluster.store(1).after_crash(), cluster.node(1).config().clone());
-        let restarted = Raft::new(1, config, Link(cluster, 1, 0), store.clone(), store).await.unwrap();
+        let restarted =
+            Raft::new(1, config, Link(cluster, 1, 0), store.clone(), store).await.unwrap();
         assert_eq!(restarted.ensure_linearizable().await.unwrap().unwrap().index, 1);
         assert_eq!(restarted.metrics().borrow().last_applied.unwrap().index, 1);
     });
@@ -180,9 +189,15 @@ fn o10_a_leader_that_has_left_and_purged_sends_an_append_with_a_gap() {
 #[test]
 fn o10_the_replication_of_a_former_leader_puts_a_new_entry_behind_an_old_one() {
     with_cluster(5, 0, async |cluster| {
-        let terms = |id| Vec::from_iter(cluster.store(id).0.borrow().log.values().map(|entry| entry.log_id.leader_id.term));
+        let terms = |id| {
+            Vec::from_iter(
+                cluster.store(id).0.borrow().log.values().map(|entry| entry.log_id.leader_id.term),
+            )
+        };
         // Entry 2 reaches only node 2, and entry 3 nobody. Node 3 replaces both, also at node 1.
-        cluster.is_lost.set(|call| (call.from <= 2) != (call.to <= 2) || call.from == 1 && call.last == Some(3));
+        cluster.is_lost.set(|call| {
+            (call.from <= 2) != (call.to <= 2) || call.from == 1 && call.last == Some(3)
+        });
         cluster.refuses.set(true);
         for _ in 0..2 {
             cluster.node(1).client_write_ff(()).await.unwrap();
@@ -227,7 +242,8 @@ fn o12_the_replication_of_a_former_leader_keeps_a_voter_from_voting() {
         cluster.refuses.set(true);
         cluster.node(1).client_write(()).await.unwrap();
         cluster.node(1).trigger().snapshot().await.unwrap();
-        // Node 2 deposes node 1, and is then gone for good. Entry 2 is still due at node 3, and is purged.
+        // Node 2 deposes node 1, and is then gone for good. Entry 2 is still due at node 3, and is
+        // purged.
         cluster.node(2).trigger().elect().await.unwrap();
         pass(200).await;
         cluster.node(1).trigger().purge_log(2).await.unwrap();
@@ -247,10 +263,20 @@ fn o13_a_late_last_chunk_installs_a_snapshot_with_a_hole() {
         cluster.node(1).client_write(()).await.unwrap();
         cluster.node(1).trigger().snapshot().await.unwrap();
         pass(100).await;
-        let (vote, meta) = (cluster.node(1).metrics().borrow().vote, cluster.store(1).0.borrow().snapshot.clone().unwrap());
-        // The last of three chunks is from an attempt before the follower's restart. It overtakes the second one.
+        let (vote, meta) = (
+            cluster.node(1).metrics().borrow().vote,
+            cluster.store(1).0.borrow().snapshot.clone().unwrap(),
+        );
+        // The last of three chunks is from an attempt before the follower's restart. It overtakes
+        // the second one.
         for offset in [0, 2] {
-            let chunk = InstallSnapshotRequest { vote, meta: meta.clone(), offset, data: vec![7], done: offset == 2 };
+            let chunk = InstallSnapshotRequest {
+                vote,
+                meta: meta.clone(),
+                offset,
+                data: vec![7],
+                done: offset == 2,
+            };
             cluster.node(3).install_snapshot(chunk).await.unwrap();
         }
         assert_eq!(cluster.store(3).0.borrow().installed, [7, 0, 7]);
@@ -291,7 +317,8 @@ fn o15_a_restarted_leader_with_an_empty_log_replicates_nothing_before_the_next_w
         assert!(cluster.store(1).0.borrow().log.is_empty());
 
         let (store, config) = (cluster.store(1).after_crash(), cluster.node(1).config().clone());
-        let restarted = Raft::new(1, config, Link(cluster.clone(), 1, 0), store.clone(), store).await.unwrap();
+        let restarted =
+            Raft::new(1, config, Link(cluster.clone(), 1, 0), store.clone(), store).await.unwrap();
         cluster.is_lost.set(|_| false);
         let applied_at_3 = || cluster.node(3).metrics().borrow().last_applied.unwrap().index;
         pass(60_000).await;

@@ -8,8 +8,8 @@ use std::rc::Rc;
 
 use openraft::storage::{LogFlushed, RaftLogStorage, RaftStateMachine};
 use openraft::{
-    EmptyNode, Entry, EntryPayload, LogId, LogState, RaftLogReader, RaftSnapshotBuilder, Snapshot, SnapshotMeta, StorageError,
-    StoredMembership, Vote,
+    EmptyNode, Entry, EntryPayload, LogId, LogState, RaftLogReader, RaftSnapshotBuilder, Snapshot,
+    SnapshotMeta, StorageError, StoredMembership, Vote,
 };
 
 use crate::cluster::{Types, pass};
@@ -48,12 +48,18 @@ impl Store {
     /// The store that a restart would find now.
     pub fn after_crash(&self) -> Self {
         let content = self.0.borrow().clone();
-        Self(Rc::new(RefCell::new(Content { state: content.snapshot.clone().unwrap_or_default(), ..content })))
+        Self(Rc::new(RefCell::new(Content {
+            state: content.snapshot.clone().unwrap_or_default(),
+            ..content
+        })))
     }
 }
 
 impl RaftLogReader<Types> for Store {
-    async fn try_get_log_entries<R: RangeBounds<u64>>(&mut self, range: R) -> Stored<Vec<Entry<Types>>> {
+    async fn try_get_log_entries<R: RangeBounds<u64>>(
+        &mut self,
+        range: R,
+    ) -> Stored<Vec<Entry<Types>>> {
         Ok(self.0.borrow().log.range(range).map(|(_, entry)| entry.clone()).collect())
     }
 }
@@ -63,7 +69,10 @@ impl RaftLogStorage<Types> for Store {
 
     async fn get_log_state(&mut self) -> Stored<LogState<Types>> {
         let Content { purged, log, .. } = &*self.0.borrow();
-        Ok(LogState { last_purged_log_id: *purged, last_log_id: log.values().last().map(|entry| entry.log_id).or(*purged) })
+        Ok(LogState {
+            last_purged_log_id: *purged,
+            last_log_id: log.values().last().map(|entry| entry.log_id).or(*purged),
+        })
     }
 
     async fn get_log_reader(&mut self) -> Self {
@@ -90,9 +99,14 @@ impl RaftLogStorage<Types> for Store {
         Ok(self.0.borrow().committed)
     }
 
-    async fn append<I: IntoIterator<Item = Entry<Types>>>(&mut self, entries: I, flushed: LogFlushed<Types>) -> Stored {
+    async fn append<I: IntoIterator<Item = Entry<Types>>>(
+        &mut self,
+        entries: I,
+        flushed: LogFlushed<Types>,
+    ) -> Stored {
         let Content { log, overwritten, .. } = &mut *self.0.borrow_mut();
-        overwritten.extend(entries.into_iter().filter_map(|entry| log.insert(entry.log_id.index, entry)));
+        overwritten
+            .extend(entries.into_iter().filter_map(|entry| log.insert(entry.log_id.index, entry)));
         flushed.log_io_completed(Ok(()));
         Ok(())
     }
@@ -114,7 +128,9 @@ impl RaftLogStorage<Types> for Store {
 impl RaftStateMachine<Types> for Store {
     type SnapshotBuilder = Self;
 
-    async fn applied_state(&mut self) -> Stored<(Option<LogId<u64>>, StoredMembership<u64, EmptyNode>)> {
+    async fn applied_state(
+        &mut self,
+    ) -> Stored<(Option<LogId<u64>>, StoredMembership<u64, EmptyNode>)> {
         let state = self.0.borrow().state.clone();
         Ok((state.last_log_id, state.last_membership))
     }

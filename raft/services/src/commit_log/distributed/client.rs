@@ -20,7 +20,8 @@ use crate::mutants::mutant;
 
 /// A client of the distributed log. Clones are cheap, and share their connections.
 ///
-/// Each change takes effect exactly once. A call has a [time limit](Self::within), and its future may be dropped at any time.
+/// Each change takes effect exactly once. A call has a [time limit](Self::within), and its future
+/// may be dropped at any time.
 #[derive(Clone)]
 pub struct DistributedLog<E: Env = Standard> {
     pub(super) link: Link<CommitLog, E>,
@@ -44,7 +45,8 @@ pub struct Server {
 pub(super) type Page = (Vec<Record>, Range<u64>);
 
 impl DistributedLog {
-    /// Connects over TCP to the cluster of the first address at which a member answers. [`Self::over`] takes any other network.
+    /// Connects over TCP to the cluster of the first address at which a member answers.
+    /// [`Self::over`] takes any other network.
     ///
     /// # Errors
     /// The trouble at each address, if no member answers.
@@ -55,7 +57,8 @@ impl DistributedLog {
 
 /// The ways to the cluster.
 impl<E: Env> DistributedLog<E> {
-    /// The log through a member in this process. It keeps that member running, as a clone of the handle does.
+    /// The log through a member in this process. It keeps that member running, as a clone of the
+    /// handle does.
     ///
     /// # Errors
     /// The reason why the member has ended.
@@ -63,7 +66,8 @@ impl<E: Env> DistributedLog<E> {
         Ok(Self { link: Link::at(member)? })
     }
 
-    /// The log through a client, which may use TLS or [another way to read](ClusterClient::reading).
+    /// The log through a client, which may use TLS or [another way to
+    /// read](ClusterClient::reading).
     #[must_use]
     pub const fn over(client: ClusterClient<E>) -> Self {
         Self { link: Link::over(client) }
@@ -89,10 +93,13 @@ impl<E: Env> DistributedLog<E> {
         Ok(self.append_batch(&[record.as_ref()]).await?.start)
     }
 
-    /// Appends all of some records or none, and returns their offsets. No other record comes between them.
+    /// Appends all of some records or none, and returns their offsets. No other record comes
+    /// between them.
     pub async fn append_batch(&self, records: &[impl AsRef<[u8]>]) -> Result<Range<u64>, Error> {
         check_batch(records)?;
-        let command = Command::Append(records.iter().map(|record| Bytes::copy_from_slice(record.as_ref())).collect());
+        let command = Command::Append(
+            records.iter().map(|record| Bytes::copy_from_slice(record.as_ref())).collect(),
+        );
         loop {
             match self.link.apply_if_room(command.clone()).await {
                 Err(Failure::Unknown(_)) if mutant!(UnknownAppendIsRepeated) => {}
@@ -107,19 +114,25 @@ impl<E: Env> DistributedLog<E> {
         }
     }
 
-    /// The record at an offset. The read is linearizable: it finds each record whose append has returned, to any client.
+    /// The record at an offset. The read is linearizable: it finds each record whose append has
+    /// returned, to any client.
     pub async fn read(&self, offset: u64) -> Result<Bytes, Error> {
         only_record(offset, self.read_page(offset, 1).await?)
     }
 
-    /// The record at an offset, from the member in this process or else from any. It needs no leader, and the newest records may
-    /// still be out of range.
+    /// The record at an offset, from the member in this process or else from any. It needs no
+    /// leader, and the newest records may still be out of range.
     pub async fn read_relaxed(&self, offset: u64) -> Result<Bytes, Error> {
-        let done = self.link.running()?.read_local::<CommitLog>(Command::Read { from: offset, records_max: 1 }).await?;
+        let done = self
+            .link
+            .running()?
+            .read_local::<CommitLog>(Command::Read { from: offset, records_max: 1 })
+            .await?;
         only_record(offset, self.page_of(offset, 1, done.answer).await?)
     }
 
-    /// At most so many records from an offset on, as far as one answer goes. It is linearizable, and empty at the end of the log.
+    /// At most so many records from an offset on, as far as one answer goes. It is linearizable,
+    /// and empty at the end of the log.
     pub async fn read_batch(&self, from: u64, records_max: usize) -> Result<Vec<Record>, Error> {
         Ok(self.read_page(from, records_max).await?.0)
     }
@@ -130,7 +143,8 @@ impl<E: Env> DistributedLog<E> {
         self.resume(self.position(from))
     }
 
-    /// Like [`Self::follow`], from a position that a reader has saved. After a restore, the consumer fails with [`Error::Restored`].
+    /// Like [`Self::follow`], from a position that a reader has saved. After a restore, the
+    /// consumer fails with [`Error::Restored`].
     #[must_use]
     pub fn resume(&self, position: Position) -> Consumer<E> {
         Consumer::new(self.clone(), position)
@@ -152,17 +166,20 @@ impl<E: Env> DistributedLog<E> {
         usage_of(self.link.apply(Command::Truncate(lowest)).await??)
     }
 
-    /// Limits the log to the newest records that fit into so many bytes. It is cut each time it has grown by a sixteenth of that.
-    /// The cluster keeps the limit. `None`, the default, keeps all records.
+    /// Limits the log to the newest records that fit into so many bytes. It is cut each time it has
+    /// grown by a sixteenth of that. The cluster keeps the limit. `None`, the default, keeps all
+    /// records.
     pub async fn retain(&self, bytes: Option<u64>) -> Result<Usage, Error> {
         usage_of(self.link.apply(Command::Retain(bytes)).await??)
     }
 
     pub(super) async fn read_page(&self, from: u64, records_max: usize) -> Result<Page, Error> {
-        self.page_of(from, records_max, self.link.read(Command::Read { from, records_max }).await?).await
+        self.page_of(from, records_max, self.link.read(Command::Read { from, records_max }).await?)
+            .await
     }
 
-    /// The page in a member's answer. A record never changes, so any other member may stand in for one with a damaged disk.
+    /// The page in a member's answer. A record never changes, so any other member may stand in for
+    /// one with a damaged disk.
     #[inline(never)]
     pub(super) fn page_of(
         &self,
@@ -173,8 +190,11 @@ impl<E: Env> DistributedLog<E> {
         Box::pin(async move {
             if matches!(answer, Err(Error::Unreadable(_))) {
                 for (id, address, status) in self.cluster().statuses().await {
-                    let Ok(member) = status.map(|_| self.cluster().of_one(id, &address)) else { continue };
-                    if let Ok(done) = member.read_local::<CommitLog>(Command::Read { from, records_max }).await
+                    let Ok(member) = status.map(|_| self.cluster().of_one(id, &address)) else {
+                        continue;
+                    };
+                    if let Ok(done) =
+                        member.read_local::<CommitLog>(Command::Read { from, records_max }).await
                         && match &done.answer {
                             Ok(Answer::Records(records, _)) => !records.is_empty(),
                             Err(Error::OutOfRange { range, .. }) => from < range.start,
@@ -187,7 +207,14 @@ impl<E: Env> DistributedLog<E> {
                 }
             }
             let Answer::Records(records, all) = answer? else { return Err(other_answer()) };
-            Ok((records.into_iter().zip(from..).map(|(payload, offset)| Record { offset, payload, tag: None }).collect(), all))
+            Ok((
+                records
+                    .into_iter()
+                    .zip(from..)
+                    .map(|(payload, offset)| Record { offset, payload, tag: None })
+                    .collect(),
+                all,
+            ))
         })
     }
 }

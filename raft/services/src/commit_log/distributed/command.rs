@@ -1,6 +1,7 @@
 //! The commands and answers of the distributed log, and their limits.
 //!
-//! Commands, answers and the parts of snapshots are a stamp and a value in CBOR. They stay on disks, so a change needs a new stamp.
+//! Commands, answers and the parts of snapshots are a stamp and a value in CBOR. They stay on
+//! disks, so a change needs a new stamp.
 
 use std::ops::Range;
 
@@ -22,7 +23,8 @@ const LENGTH_BYTES: u64 = 8;
 
 const STAMP: &[u8] = b"LOG1";
 
-/// A command or query of [`CommitLog`](super::CommitLog). Each is a method of [`DistributedLog`](super::DistributedLog).
+/// A command or query of [`CommitLog`](super::CommitLog). Each is a method of
+/// [`DistributedLog`](super::DistributedLog).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 #[doc(hidden)]
@@ -60,12 +62,14 @@ pub struct Usage {
     pub bytes: u64,
     /// The limit of [`DistributedLog::retain`](super::DistributedLog::retain).
     pub retained_bytes: Option<u64>,
-    /// The end of the log at its last restore or revival. The former cluster may have had other records from there on.
+    /// The end of the log at its last restore or revival. The former cluster may have had other
+    /// records from there on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restored_at: Option<u64>,
 }
 
-/// Checks the limits, and returns the sum of the records' lengths. The client calls it, and each member again.
+/// Checks the limits, and returns the sum of the records' lengths. The client calls it, and each
+/// member again.
 pub(super) fn check_batch(records: &[impl AsRef<[u8]>]) -> Result<u64, Error> {
     let lengths = records.iter().map(|record| record.as_ref().len() as u64);
     if let Some(bytes) = lengths.clone().find(|bytes| *bytes > RECORD_BYTES_MAX) {
@@ -73,7 +77,11 @@ pub(super) fn check_batch(records: &[impl AsRef<[u8]>]) -> Result<u64, Error> {
     }
     let payload = lengths.sum::<u64>();
     let bytes = payload + records.len() as u64 * LENGTH_BYTES;
-    if bytes > BATCH_BYTES_MAX { Err(Error::BatchTooLarge { bytes, limit: BATCH_BYTES_MAX }) } else { Ok(payload) }
+    if bytes > BATCH_BYTES_MAX {
+        Err(Error::BatchTooLarge { bytes, limit: BATCH_BYTES_MAX })
+    } else {
+        Ok(payload)
+    }
 }
 
 /// Returns whether some bytes are a [`Command::Append`], without decoding its records.
@@ -99,6 +107,11 @@ pub(super) fn stamped_len(lengths: &[u64]) -> u64 {
 
 /// The inverse of [`stamped`]. `what` names the value in the error.
 pub(super) fn unstamped<T: DeserializeOwned>(bytes: &[u8], what: &str) -> Result<T, String> {
-    let other = || format!("found {what} of another state machine or of a later release, expected one of this commit log");
+    let other = || {
+        format!(
+            "found {what} of another state machine or of a later release, expected one of this \
+             commit log"
+        )
+    };
     bytes.strip_prefix(STAMP).and_then(decode).ok_or_else(other)
 }

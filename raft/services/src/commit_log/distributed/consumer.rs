@@ -1,6 +1,7 @@
 //! A consumer follows the end of a distributed log.
 //!
-//! Members keep nothing for it. It asks for one page at a time, and at the end it waits for the next entry of Raft's log.
+//! Members keep nothing for it. It asks for one page at a time, and at the end it waits for the
+//! next entry of Raft's log.
 
 use std::fmt;
 use std::future::poll_fn;
@@ -23,7 +24,8 @@ const PAUSE_NS: u64 = 10_000_000;
 /// At least one record, and the entry of Raft's log before which no further one exists.
 type Fetched = Result<(Vec<Record>, LogIndex), Error>;
 
-/// An offset, and the cluster in which it counts. A restored cluster gives offsets again, so a reader should save both.
+/// An offset, and the cluster in which it counts. A restored cluster gives offsets again, so a
+/// reader should save both.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Position {
@@ -41,7 +43,8 @@ impl Position {
     }
 }
 
-/// The records of a distributed log in their order. It misses and repeats none, and waits while no member can be reached.
+/// The records of a distributed log in their order. It misses and repeats none, and waits while no
+/// member can be reached.
 ///
 /// As a [`Stream`], it ends after its first error.
 pub struct Consumer<E: Env = Standard> {
@@ -56,7 +59,14 @@ pub struct Consumer<E: Env = Standard> {
 
 impl<E: Env> Consumer<E> {
     pub(super) fn new(log: DistributedLog<E>, position: Position) -> Self {
-        Self { log: Box::new(log), position, needs: LogIndex(0), page: Vec::new().into_iter(), coming: None, has_ended: false }
+        Self {
+            log: Box::new(log),
+            position,
+            needs: LogIndex(0),
+            page: Vec::new().into_iter(),
+            coming: None,
+            has_ended: false,
+        }
     }
 
     /// The position of the next record, for [`DistributedLog::resume`].
@@ -71,12 +81,14 @@ impl<E: Env> Consumer<E> {
         self.position.offset
     }
 
-    /// Waits for the next record. It has no time limit, and its future may be dropped without losing a record.
+    /// Waits for the next record. It has no time limit, and its future may be dropped without
+    /// losing a record.
     ///
     /// # Errors
-    /// [`Error::OutOfRange`] if the record was removed, or the consumer began after the end. [`Error::Unreadable`]. The reason why the
-    /// member of [`DistributedLog::at`] has ended. [`Error::Restored`], or [`Failure::NoMember`] if a restored cluster has taken the
-    /// addresses. The next call tries the same offset again.
+    /// [`Error::OutOfRange`] if the record was removed, or the consumer began after the end.
+    /// [`Error::Unreadable`]. The reason why the member of [`DistributedLog::at`] has ended.
+    /// [`Error::Restored`], or [`Failure::NoMember`] if a restored cluster has taken the addresses.
+    /// The next call tries the same offset again.
     pub async fn next(&mut self) -> Result<Record, Error> {
         poll_fn(|context| self.poll_record(context)).await
     }
@@ -88,10 +100,13 @@ impl<E: Env> Consumer<E> {
                 self.position.offset += 1;
                 return Poll::Ready(Ok(record));
             }
-            let coming = self.coming.get_or_insert_with(|| Box::pin(fetch(*self.log.clone(), self.position, self.needs)));
+            let coming = self.coming.get_or_insert_with(|| {
+                Box::pin(fetch(*self.log.clone(), self.position, self.needs))
+            });
             let fetched = ready!(coming.as_mut().poll(context));
             self.coming = None;
-            (self.page, self.needs) = fetched.map(|(records, needs)| (records.into_iter(), needs))?;
+            (self.page, self.needs) =
+                fetched.map(|(records, needs)| (records.into_iter(), needs))?;
         }
     }
 }
@@ -106,8 +121,12 @@ async fn fetch<E: Env>(log: DistributedLog<E>, from: Position, mut needs: LogInd
         };
         match fetched {
             Ok((records, next)) if records.is_empty() => needs = next,
-            Err(Error::Cluster(Failure::OutOfTime(_))) => env.sleep_until(env.now().plus_ns(PAUSE_NS)).await,
-            Err(Error::Cluster(Failure::NoMember(_))) if mutant!(ConsumerOutlivesItsCluster) => std::future::pending().await,
+            Err(Error::Cluster(Failure::OutOfTime(_))) => {
+                env.sleep_until(env.now().plus_ns(PAUSE_NS)).await
+            }
+            Err(Error::Cluster(Failure::NoMember(_))) if mutant!(ConsumerOutlivesItsCluster) => {
+                std::future::pending().await
+            }
             fetched => return fetched,
         }
     }
@@ -115,15 +134,28 @@ async fn fetch<E: Env>(log: DistributedLog<E>, from: Position, mut needs: LogInd
 
 /// Asks once for a page, which may be empty.
 async fn ask<E: Env>(log: &DistributedLog<E>, position: Position, needs: LogIndex) -> Fetched {
-    let (Position { cluster: found, offset: from }, expected) = (position, log.cluster().cluster().0);
+    let (Position { cluster: found, offset: from }, expected) =
+        (position, log.cluster().cluster().0);
     if found != expected && !mutant!(PositionIsNotChecked) {
-        return Err(Error::Restored { found, expected, restored_at: log.usage().await?.restored_at });
+        return Err(Error::Restored {
+            found,
+            expected,
+            restored_at: log.usage().await?.restored_at,
+        });
     }
-    let done = log.cluster().read_at_least::<CommitLog>(needs, Command::Read { from, records_max: usize::MAX }).await?;
-    let is_last = matches!(&done.answer, Ok(super::Answer::Records(records, all)) if from + records.len() as u64 == all.end);
+    let done = log
+        .cluster()
+        .read_at_least::<CommitLog>(needs, Command::Read { from, records_max: usize::MAX })
+        .await?;
+    let is_last = matches!(
+        &done.answer,
+        Ok(super::Answer::Records(records, all)) if from + records.len() as u64 == all.end
+    );
     match log.page_of(from, usize::MAX, done.answer).await {
         // That member may be behind. Only a linearizable read tells whether the offset exists.
-        Err(Error::OutOfRange { range, .. }) if from > range.end && !mutant!(ConsumerTrustsAFollower) => {
+        Err(Error::OutOfRange { range, .. })
+            if from > range.end && !mutant!(ConsumerTrustsAFollower) =>
+        {
             Ok((log.read_page(from, usize::MAX).await?.0, done.index.next()))
         }
         page => Ok((page?.0, if is_last { done.index.next() } else { done.index })),

@@ -6,8 +6,8 @@ use std::ops::Range;
 use serde::{Deserialize, Serialize};
 use squall_raft::Failure;
 
-/// The reason why a call of a [`DistributedLog`](super::DistributedLog) has failed. It has changed nothing, unless it
-/// [is unknown](Self::is_unknown).
+/// The reason why a call of a [`DistributedLog`](super::DistributedLog) has failed. It has changed
+/// nothing, unless it [is unknown](Self::is_unknown).
 #[derive(Clone, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 #[non_exhaustive]
 #[expect(missing_docs, reason = "the messages explain the fields")]
@@ -21,7 +21,8 @@ pub enum Error {
     /// A batch is longer than [`BATCH_BYTES_MAX`](super::BATCH_BYTES_MAX).
     #[error("found a batch of {bytes} bytes, with 8 for each record, expected at most {limit}")]
     BatchTooLarge { bytes: u64, limit: u64 },
-    /// No member that answers can read the record from its disk. The text names the file and the damage at one of them.
+    /// No member that answers can read the record from its disk. The text names the file and the
+    /// damage at one of them.
     #[error("found no member that can read the record: {0}")]
     Unreadable(String),
     /// The cluster has not answered.
@@ -30,11 +31,14 @@ pub enum Error {
     Cluster(#[from] Failure),
     /// The leader, or most members, have no room for more records. All other calls still work.
     #[error(
-        "found no room for more records; truncate the log, lower `retain`, or enlarge the volumes that `squallctl status` names"
+        "found no room for more records; truncate the log, lower `retain`, or enlarge the volumes \
+         that `squallctl status` names"
     )]
     Full,
-    /// The position is one of another cluster. If this one was restored from that, they share the records before `restored_at`.
-    #[error("found a position in cluster {found}, expected one in cluster {expected}{}", restored_at.map(|offset| format!(
+    /// The position is one of another cluster. If this one was restored from that, they share the
+    /// records before `restored_at`.
+    #[error("found a position in cluster {found}, expected one in cluster {expected}{}",
+    restored_at.map(|offset| format!(
         ", which was restored; its records from offset {offset} on are other ones"
     )).unwrap_or_default())]
     #[non_exhaustive]
@@ -42,7 +46,8 @@ pub enum Error {
 }
 
 impl Error {
-    /// Returns whether nobody can tell if the call took effect. To repeat it may then carry it out twice.
+    /// Returns whether nobody can tell if the call took effect. To repeat it may then carry it out
+    /// twice.
     #[must_use]
     pub const fn is_unknown(&self) -> bool {
         matches!(self, Self::Cluster(failure) if failure.is_unknown())

@@ -1,10 +1,12 @@
 //! The local logs on one member's disk.
 //!
-//! A leader's snapshot that shares no record with a member goes into a new log, while the old one still serves. Each log is a
-//! *generation*, and the names of its files begin with that number. The file `current` names the generation that a start opens, and
-//! holds the state machine's checkpoint. So one rename switches both.
+//! A leader's snapshot that shares no record with a member goes into a new log, while the old one
+//! still serves. Each log is a *generation*, and the names of its files begin with that number. The
+//! file `current` names the generation that a start opens, and holds the state machine's
+//! checkpoint. So one rename switches both.
 //!
-//! The node makes and saves state machines under its lock. So neither a new generation nor a reader waits for a writer's sync.
+//! The node makes and saves state machines under its lock. So neither a new generation nor a reader
+//! waits for a writer's sync.
 
 use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -63,7 +65,8 @@ impl Pin {
 }
 
 impl Generations {
-    /// Reads a disk that is given twice. Returns the current generation and its checkpoint too, which is empty on a new disk.
+    /// Reads a disk that is given twice. Returns the current generation and its checkpoint too,
+    /// which is empty on a new disk.
     pub fn read(
         writer: impl Disk + Send + 'static,
         reader: impl Disk + Send + 'static,
@@ -74,22 +77,34 @@ impl Generations {
         let (current, checkpoint) = match io.read(&file, 0, u32::MAX.into())? {
             Some(bytes) => {
                 check_version(&file, MAGIC, &bytes)?;
-                let block = unseal(MAGIC, &bytes).or_else(|| unseal(MAGIC, &bytes[bytes.len() / 2..]));
-                let ([current], rest) = block.ok_or_else(|| Damage::new(&file, 0, 0..0, DamageKind::Flipped))?;
+                let block =
+                    unseal(MAGIC, &bytes).or_else(|| unseal(MAGIC, &bytes[bytes.len() / 2..]));
+                let ([current], rest) =
+                    block.ok_or_else(|| Damage::new(&file, 0, 0..0, DamageKind::Flipped))?;
                 (current, bytes.slice_ref(rest))
             }
-            None if last.is_some() => return Err(Damage::new(&file, 0, 0..0, DamageKind::Missing).into()),
+            None if last.is_some() => {
+                return Err(Damage::new(&file, 0, 0..0, DamageKind::Missing).into());
+            }
             None => (0, Bytes::new()),
         };
         let in_use = Mutex::new((current.max(last.unwrap_or(0)), Vec::new()));
-        let all = Self { writer: io.0, reader: Prefixed::whole(reader), current: current.into(), options, in_use };
+        let all = Self {
+            writer: io.0,
+            reader: Prefixed::whole(reader),
+            current: current.into(),
+            options,
+            in_use,
+        };
         Ok((all, current, checkpoint))
     }
 
     /// Makes the checkpoint durable that a start has read. Its name may be in the page cache only.
     pub fn confirm(&self, checkpoint: &[u8]) -> Result<(), LogError> {
         match self.publish(self.current.load(Ordering::Relaxed), checkpoint) {
-            Err(error) if error.is_full() => Io(self.writer.clone()).sync_folder().and_then(|()| self.sweep()),
+            Err(error) if error.is_full() => {
+                Io(self.writer.clone()).sync_folder().and_then(|()| self.sweep())
+            }
             published => published,
         }
     }
@@ -105,7 +120,10 @@ impl Generations {
     }
 
     pub fn pin(&self, generation: u64, offsets: Range<u64>) -> Arc<Pin> {
-        let (pin, (_, pins)) = (Arc::new(Pin { generation, offsets, idle_rounds: 0.into() }), &mut *lock(&self.in_use));
+        let (pin, (_, pins)) = (
+            Arc::new(Pin { generation, offsets, idle_rounds: 0.into() }),
+            &mut *lock(&self.in_use),
+        );
         pins.retain(|pin| pin.strong_count() > 0);
         pins.push(Arc::downgrade(&pin));
         pin
@@ -144,8 +162,13 @@ impl Generations {
     /// Removes the generations that are neither current nor pinned.
     pub fn sweep(&self) -> Result<(), LogError> {
         let mut io = Io(self.writer.clone());
-        let is_unused = |generation| self.pins(generation).is_empty() && generation != self.current.load(Ordering::Relaxed);
-        io.list()?.iter().filter(|(file, _)| generation_of(file).is_some_and(is_unused)).try_for_each(|(file, _)| io.remove(file))
+        let is_unused = |generation| {
+            self.pins(generation).is_empty() && generation != self.current.load(Ordering::Relaxed)
+        };
+        io.list()?
+            .iter()
+            .filter(|(file, _)| generation_of(file).is_some_and(is_unused))
+            .try_for_each(|(file, _)| io.remove(file))
     }
 }
 
@@ -176,7 +199,8 @@ impl Disk for Prefixed {
     }
 
     fn execute(&mut self, op: &DiskOp) -> Result<DiskReply, DiskError> {
-        let (mut op, widen) = (op.clone(), |file: &mut FileName| file.0 = [&self.prefix, &*file.0].concat().into());
+        let (mut op, widen) =
+            (op.clone(), |file: &mut FileName| file.0 = [&self.prefix, &*file.0].concat().into());
         match &mut op {
             DiskOp::Create { file }
             | DiskOp::Write { file, .. }
@@ -189,9 +213,12 @@ impl Disk for Prefixed {
             DiskOp::Rename { from, to } => [from, to].into_iter().for_each(widen),
             DiskOp::SyncDir | DiskOp::List => {}
         }
-        let narrow = |(file, len): (FileName, u64)| Some((file.0.strip_prefix(&self.prefix)?.into(), len));
+        let narrow =
+            |(file, len): (FileName, u64)| Some((file.0.strip_prefix(&self.prefix)?.into(), len));
         Ok(match lock(&self.disk).execute(&op)? {
-            DiskReply::Files(files) => DiskReply::Files(files.into_iter().filter_map(narrow).collect()),
+            DiskReply::Files(files) => {
+                DiskReply::Files(files.into_iter().filter_map(narrow).collect())
+            }
             reply => reply,
         })
     }

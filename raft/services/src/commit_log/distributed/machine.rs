@@ -1,11 +1,12 @@
 //! The state machine of the distributed log. It is a database with light snapshots.
 //!
-//! Commands write to the local log without a sync, because Raft's log has them. A *checkpoint* syncs the records and notes their
-//! range. A start cuts the local log back to that range, and Raft applies the later commands again. So a truncation only moves the
-//! lowest offset, and the next checkpoint removes the files.
+//! Commands write to the local log without a sync, because Raft's log has them. A *checkpoint*
+//! syncs the records and notes their range. A start cuts the local log back to that range, and Raft
+//! applies the later commands again. So a truncation only moves the lowest offset, and the next
+//! checkpoint removes the files.
 //!
-//! A whole snapshot has the [`Head`] as its first part, and a page of records in each further one. A follower keeps the records that
-//! it has, and skips their pages.
+//! A whole snapshot has the [`Head`] as its first part, and a page of records in each further one.
+//! A follower keeps the records that it has, and skips their pages.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -35,19 +36,22 @@ pub(super) const FOLDER: &str = "records";
 /// The bytes in front of each record on the disk.
 const FRAME_BYTES: u64 = 8;
 
-/// The log may exceed its retained bytes by this part. Each cut reads from the disk, so it must not follow each append.
+/// The log may exceed its retained bytes by this part. Each cut reads from the disk, so it must not
+/// follow each append.
 const SLACK_PART: u64 = 16;
 
-pub(super) const REMEDY: &str =
-    "if the other members are well, remove this member's folder `records` while it is stopped, and it gets their copy";
+pub(super) const REMEDY: &str = "if the other members are well, remove this member's folder \
+                                 `records` while it is stopped, and it gets their copy";
 
-/// The state machine of the distributed log. A member is a `Raft<CommitLog>`, and [`DistributedLog`](super::DistributedLog) is its
-/// client. A clone is another handle on the same files.
+/// The state machine of the distributed log. A member is a `Raft<CommitLog>`, and
+/// [`DistributedLog`](super::DistributedLog) is its client. A clone is another handle on the same
+/// files.
 #[derive(Clone)]
 pub struct CommitLog {
     head: Head,
     pub(super) records: Arc<Mutex<Records>>,
-    /// The node keeps the state machine of its start for ever, so that one has no pin. Its generation stays while it is current.
+    /// The node keeps the state machine of its start for ever, so that one has no pin. Its
+    /// generation stays while it is current.
     pin: Option<Arc<Pin>>,
     /// The node's note of the last checkpoint.
     note: Option<Bytes>,
@@ -66,7 +70,8 @@ pub(super) struct Shared {
     /// The folder of the records, if it is a real one.
     pub folder: OnceLock<PathBuf>,
     failure: OnceLock<String>,
-    /// The records of the running state machine. Those that a start finds may belong to another cluster, and the node ignores them.
+    /// The records of the running state machine. Those that a start finds may belong to another
+    /// cluster, and the node ignores them.
     in_use: Mutex<Weak<Mutex<Records>>>,
 }
 
@@ -99,7 +104,15 @@ impl CommitLog {
     pub(super) fn empty(shared: &Arc<Shared>) -> Self {
         let (pin, head, shared) = (shared.generations.add(), Head::default(), Arc::clone(shared));
         let records = Arc::new(Records::new(&shared.generations, pin.generation).into());
-        Self { head, records, pin: Some(pin), note: None, restores_to: None, freed_bytes: 0, shared }
+        Self {
+            head,
+            records,
+            pin: Some(pin),
+            note: None,
+            restores_to: None,
+            freed_bytes: 0,
+            shared,
+        }
     }
 
     pub(super) fn at_checkpoint(self, head: Head, note: Bytes, records: Records) -> Self {
@@ -138,7 +151,9 @@ impl CommitLog {
                 }
                 return Ok(Ok(Answer::Appended(offsets.end..self.head.usage.offsets.end)));
             }
-            Command::Truncate(offset) if offset > offsets.end => return Ok(Err(Error::OutOfRange { offset, range: offsets })),
+            Command::Truncate(offset) if offset > offsets.end => {
+                return Ok(Err(Error::OutOfRange { offset, range: offsets }));
+            }
             Command::Truncate(lowest) => self.drop_before(lowest)?,
             Command::Retain(limit) => {
                 self.head.usage.retained_bytes = limit;
@@ -156,15 +171,17 @@ impl CommitLog {
         let Usage { bytes, retained_bytes, .. } = self.head.usage;
         match retained_bytes.filter(|limit| bytes.saturating_sub(limit / SLACK_PART) > *limit) {
             Some(limit) => {
-                let lowest = lock(&self.records).offset_keeping(limit, self.head.usage.offsets.end)?;
+                let lowest =
+                    lock(&self.records).offset_keeping(limit, self.head.usage.offsets.end)?;
                 self.drop_before(lowest)
             }
             None => Ok(()),
         }
     }
 
-    /// The offset up to which a leader should truncate, because the frames of very short records exceed the limit. Members of older
-    /// releases count only payload, so [`Self::keep_limit`] cannot do that.
+    /// The offset up to which a leader should truncate, because the frames of very short records
+    /// exceed the limit. Members of older releases count only payload, so [`Self::keep_limit`]
+    /// cannot do that.
     pub(super) fn surplus(&self) -> Option<u64> {
         let Usage { offsets, retained_bytes, .. } = &self.head.usage;
         let most = ((*retained_bytes)? / FRAME_BYTES).max(PAGE_RECORDS as u64);
@@ -175,7 +192,8 @@ impl CommitLog {
         if lowest > self.head.usage.offsets.start {
             let records = &mut *lock(&self.records);
             let usage = &mut self.head.usage;
-            (usage.offsets.start, usage.bytes) = (lowest, records.bytes_in(lowest..usage.offsets.end)?);
+            (usage.offsets.start, usage.bytes) =
+                (lowest, records.bytes_in(lowest..usage.offsets.end)?);
             if mutant!(FilesGoBeforeTheCheckpoint) {
                 records.truncate(lowest)?;
             }
@@ -198,7 +216,8 @@ impl CommitLog {
     }
 
     fn page(&self, from: u64, records_max: usize) -> (Vec<Bytes>, Result<(), LogError>) {
-        let left = usize::try_from(self.head.usage.offsets.end.saturating_sub(from)).unwrap_or(usize::MAX);
+        let left =
+            usize::try_from(self.head.usage.offsets.end.saturating_sub(from)).unwrap_or(usize::MAX);
         lock(&self.records).page(from, records_max.min(left))
     }
 
@@ -214,9 +233,12 @@ impl CommitLog {
             return Ok(false);
         }
         let syncs = !mutant!(CheckpointWithoutASync);
-        let synced = records.log().and_then(|log| if syncs { log.sync_with_lengths() } else { Ok(()) });
+        let synced =
+            records.log().and_then(|log| if syncs { log.sync_with_lengths() } else { Ok(()) });
         if records
-            .if_room(synced.and_then(|()| generations.publish(records.generation, &stamped(&(&self.head, note)))))?
+            .if_room(synced.and_then(|()| {
+                generations.publish(records.generation, &stamped(&(&self.head, note)))
+            }))?
             .is_none()
         {
             return Ok(false);
@@ -227,7 +249,8 @@ impl CommitLog {
     /// Returns false if there is no room for it.
     fn restore_part(&mut self, part: &[u8]) -> Result<bool, String> {
         let written = if self.restores_to.is_some() {
-            let (first, page) = (self.head.usage.offsets.end, unstamped::<Vec<Bytes>>(part, "a snapshot")?);
+            let (first, page) =
+                (self.head.usage.offsets.end, unstamped::<Vec<Bytes>>(part, "a snapshot")?);
             self.head.usage.offsets.end += page.len() as u64;
             lock(&self.records).restore(first, page, &self.shared.room)
         } else {
@@ -237,7 +260,8 @@ impl CommitLog {
         written.map_err(|error| explain(&error))
     }
 
-    /// Shares the records in use if they reach the snapshot's, and begins a new log otherwise. Returns false if there is no room.
+    /// Shares the records in use if they reach the snapshot's, and begins a new log otherwise.
+    /// Returns false if there is no room.
     fn begin_restore(&mut self) -> Result<bool, LogError> {
         // The end is a part of the digest, so the node notices a snapshot that lacks records.
         let (generations, start) = (&self.shared.generations, self.head.usage.offsets.start);
@@ -247,7 +271,9 @@ impl CommitLog {
 
         // The lock keeps a checkpoint from replacing those records before they are pinned.
         let in_use = lock(&self.shared.in_use);
-        let begun = if let Some(records) = in_use.upgrade().filter(|records| lock(records).reaches(start)) {
+        let begun = if let Some(records) =
+            in_use.upgrade().filter(|records| lock(records).reaches(start))
+        {
             self.pin = Some(generations.pin(lock(&records).generation, NO_RECORDS));
             self.records = records;
             swept
@@ -265,7 +291,8 @@ impl StateMachine for CommitLog {
         }
         self.shared.room.note_applied(command.len() as u64);
         self.head.digest = self.head.digest.rotate_left(23).wrapping_add(crc32c(command).into());
-        let answer = unstamped(command, "a command").and_then(|command| self.carry_out(command).map_err(|error| explain(&error)));
+        let answer = unstamped(command, "a command")
+            .and_then(|command| self.carry_out(command).map_err(|error| explain(&error)));
         answer.map(|answer| stamped(&answer)).map_err(|why| self.fail(why)).unwrap_or_default()
     }
 
@@ -275,12 +302,16 @@ impl StateMachine for CommitLog {
 
     fn query(&self, query: &[u8]) -> Bytes {
         if query == STANDING {
-            return Standing { credit: self.shared.room.credit(), lowest: self.head.usage.offsets.start }.encode();
+            return Standing {
+                credit: self.shared.room.credit(),
+                lowest: self.head.usage.offsets.start,
+            }
+            .encode();
         }
         stamped(&match unstamped(query, "a query") {
-            Ok(Command::Read { from, records_max }) => {
-                self.read(from, records_max).unwrap_or_else(|error| Err(Error::Unreadable(error.to_string())))
-            }
+            Ok(Command::Read { from, records_max }) => self
+                .read(from, records_max)
+                .unwrap_or_else(|error| Err(Error::Unreadable(error.to_string()))),
             Ok(Command::Usage) => Ok(Answer::Usage(self.usage())),
             _ => return Bytes::new(),
         })
@@ -302,7 +333,10 @@ impl StateMachine for CommitLog {
                 (stamped(&records), from + records.len() as u64)
             }
         };
-        Some(Part { bytes, next: (next < offsets.end).then(|| Bytes::copy_from_slice(&next.to_le_bytes())) })
+        Some(Part {
+            bytes,
+            next: (next < offsets.end).then(|| Bytes::copy_from_slice(&next.to_le_bytes())),
+        })
     }
 
     fn restore(&mut self, part: &[u8]) -> Result<(), RestoreError> {
@@ -411,7 +445,9 @@ impl fmt::Debug for CommitLog {
 pub(super) fn explain(error: &LogError) -> String {
     match error {
         LogError::Damaged(_) => format!("{error}; {REMEDY}"),
-        _ if error.is_full() => format!("{error}; make room, start the member again, and limit the log with `retain`"),
+        _ if error.is_full() => {
+            format!("{error}; make room, start the member again, and limit the log with `retain`")
+        }
         _ => error.to_string(),
     }
 }

@@ -20,51 +20,68 @@ use crate::commit_log::local::{Io, open_twice, read_folder};
 use crate::commit_log::{Log, LogError, LogOptions};
 use crate::mutants::mutant;
 
-/// A checkpoint is due after this part of the volume in commands, within these bounds. All other needs for room follow from that.
+/// A checkpoint is due after this part of the volume in commands, within these bounds. All other
+/// needs for room follow from that.
 const VOLUME_PART: u64 = 64;
 const PERIOD_BYTES: (u64, u64) = (2 << 20, 64 << 20);
 
 const COPY_BYTES: u64 = 1 << 20;
 
 impl CommitLog {
-    /// The settings of a member that keeps its data in this folder. The folder is made if it is missing. The sizes of Raft's log
-    /// are fitted to the volume.
+    /// The settings of a member that keeps its data in this folder. The folder is made if it is
+    /// missing. The sizes of Raft's log are fitted to the volume.
     ///
     /// # Errors
     /// If the folder is in use or cannot be written, or the list of its records is lost.
     pub fn builder(folder: impl Into<PathBuf>) -> Result<Builder<Self>, BuildError> {
         let folder: PathBuf = folder.into();
         if folder.as_os_str().is_empty() {
-            return Err(BuildError::Settings("folder: found an empty path, expected the folder of this member".to_owned()));
+            return Err(BuildError::Settings(
+                "folder: found an empty path, expected the folder of this member".to_owned(),
+            ));
         }
         let (records, mut options) = (folder.join(FOLDER), LogOptions::new());
         let refused = |error| match error {
-            LogError::Locked { .. } | LogError::Folder { .. } => BuildError::Folder(error.to_string()),
+            LogError::Locked { .. } | LogError::Folder { .. } => {
+                BuildError::Folder(error.to_string())
+            }
             error => BuildError::Folder(format!("{}: {}", records.display(), explain(&error))),
         };
         let disks = open_twice(&records, &mut options).or_else(|error| {
             // Raft's folder gives up its reserve when it is opened.
-            let has_room = matches!(error, LogError::Folder { .. }) && Folder::open(&folder).is_ok();
+            let has_room =
+                matches!(error, LogError::Folder { .. }) && Folder::open(&folder).is_ok();
             if has_room { open_twice(&records, &mut options) } else { Err(error) }
         });
         let (writer, reader) = disks.map_err(refused)?;
-        let period_bytes = reader.room().map_or(u64::MAX, |(_, all)| all / VOLUME_PART).clamp(PERIOD_BYTES.0, PERIOD_BYTES.1);
+        let period_bytes = reader
+            .room()
+            .map_or(u64::MAX, |(_, all)| all / VOLUME_PART)
+            .clamp(PERIOD_BYTES.0, PERIOD_BYTES.1);
         let segment_bytes = (period_bytes >> 20 << 20).min(SEGMENT_BYTES_MAX);
         let readers = [reader, read_folder(&records).map_err(refused)?];
-        let machine = Self::open(writer, readers, options.segment_bytes(segment_bytes)).map_err(refused)?;
+        let machine =
+            Self::open(writer, readers, options.segment_bytes(segment_bytes)).map_err(refused)?;
         // The working directory may change later.
-        machine.shared.folder.get_or_init(|| std::path::absolute(&records).unwrap_or_else(|_| records.clone()));
+        machine
+            .shared
+            .folder
+            .get_or_init(|| std::path::absolute(&records).unwrap_or_else(|_| records.clone()));
         Ok(Raft::builder_with(folder, Self::NAME, machine).tune(move |config| {
             (config.snapshots.bytes, config.log.segment_bytes) = (period_bytes, segment_bytes / 2);
             config.limits.uncommitted_bytes_max = segment_bytes;
         }))
     }
 
-    /// The state machine on any disk whose clones share their files, such as one in memory. Raft's log needs another disk.
+    /// The state machine on any disk whose clones share their files, such as one in memory. Raft's
+    /// log needs another disk.
     ///
     /// # Errors
     /// If the list of the records is lost, or the disk fails.
-    pub fn open_on(disk: impl Disk + Clone + Send + 'static, options: LogOptions) -> Result<Self, LogError> {
+    pub fn open_on(
+        disk: impl Disk + Clone + Send + 'static,
+        options: LogOptions,
+    ) -> Result<Self, LogError> {
         Self::open(disk.clone(), [disk.clone(), disk], options)
     }
 
@@ -81,7 +98,8 @@ impl CommitLog {
         let mut machine = Self::empty(&shared);
         if let Some((mut head, note)) = read_checkpoint(&checkpoint)? {
             let (log, offsets) = (shared.generations.log(generation)?, head.usage.offsets.clone());
-            let mut records = Records::new(&shared.generations, generation).with(log, offsets.clone())?;
+            let mut records =
+                Records::new(&shared.generations, generation).with(log, offsets.clone())?;
             if mutant!(StartKeepsTheTail) {
                 head.usage.offsets.end = records.end();
             } else {
@@ -97,7 +115,9 @@ impl CommitLog {
 }
 
 fn read_checkpoint(bytes: &[u8]) -> Result<Option<(Head, Bytes)>, LogError> {
-    (!bytes.is_empty()).then(|| unstamped(bytes, "a checkpoint").map_err(|reason| LogError::Folder { reason })).transpose()
+    (!bytes.is_empty())
+        .then(|| unstamped(bytes, "a checkpoint").map_err(|reason| LogError::Folder { reason }))
+        .transpose()
 }
 
 /// The last checkpoint in a member's folder, for `squallctl wal`. It changes nothing there.
@@ -115,12 +135,16 @@ pub struct Checkpoint {
 impl Checkpoint {
     /// Returns `None` if the member has made none yet.
     pub fn read(folder: &Path) -> Result<Option<Self>, LogError> {
-        let (disk, options) = (|| read_folder(&folder.join(FOLDER)), LogOptions::new().accept_damage());
-        let (generations, generation, checkpoint) = Generations::read(disk()?, disk()?, options.clone())?;
+        let (disk, options) =
+            (|| read_folder(&folder.join(FOLDER)), LogOptions::new().accept_damage());
+        let (generations, generation, checkpoint) =
+            Generations::read(disk()?, disk()?, options.clone())?;
         let Some((head, note)) = read_checkpoint(&checkpoint)? else { return Ok(None) };
-        let (mut log, generations) = (Log::view_of(generations.reader.of(generation), options)?, Arc::new(generations));
+        let (mut log, generations) =
+            (Log::view_of(generations.reader.of(generation), options)?, Arc::new(generations));
         let lowest = log.discarded()?.clamp(head.usage.offsets.start, head.usage.offsets.end);
-        let records = Records::new(&generations, generation).with(log, head.usage.offsets.clone())?;
+        let records =
+            Records::new(&generations, generation).with(log, head.usage.offsets.clone())?;
         Ok(Some(Self { note, head, lowest, generations, records }))
     }
 
@@ -137,14 +161,21 @@ impl Checkpoint {
         while from < end {
             from = self.records.scrub(from);
         }
-        self.records.damage(start).into_iter().filter(|(offsets, _)| offsets.start < end).map(|(_, why)| why).collect()
+        self.records
+            .damage(start)
+            .into_iter()
+            .filter(|(offsets, _)| offsets.start < end)
+            .map(|(_, why)| why)
+            .collect()
     }
 
     /// Copies the records into the folder of a new member, with another note.
     pub fn copy_to(&self, folder: &Path, note: Vec<u8>) -> Result<(), LogError> {
         let (writer, reader) = open_twice(&folder.join(FOLDER), &mut LogOptions::new())?;
-        let ((new, ..), generation) = (Generations::read(writer, reader, LogOptions::new())?, self.records.generation);
-        let (mut from, mut to) = (Io(self.generations.reader.of(generation)), Io(new.writer.of(generation)));
+        let ((new, ..), generation) =
+            (Generations::read(writer, reader, LogOptions::new())?, self.records.generation);
+        let (mut from, mut to) =
+            (Io(self.generations.reader.of(generation)), Io(new.writer.of(generation)));
         for (file, _) in from.list()? {
             copy((&file, &file), &mut from, &mut to)?;
         }
@@ -152,10 +183,15 @@ impl Checkpoint {
     }
 }
 
-pub(super) fn copy<D: Disk>((source, file): (&FileName, &FileName), from: &mut Io<D>, to: &mut Io<D>) -> Result<(), LogError> {
+pub(super) fn copy<D: Disk>(
+    (source, file): (&FileName, &FileName),
+    from: &mut Io<D>,
+    to: &mut Io<D>,
+) -> Result<(), LogError> {
     to.create(file)?;
     let mut offset = 0;
-    while let Some(bytes) = from.read(source, offset, COPY_BYTES)?.filter(|bytes| !bytes.is_empty()) {
+    while let Some(bytes) = from.read(source, offset, COPY_BYTES)?.filter(|bytes| !bytes.is_empty())
+    {
         to.write(file, offset, bytes.clone())?;
         offset += bytes.len() as u64;
     }

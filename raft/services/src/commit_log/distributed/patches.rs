@@ -1,4 +1,5 @@
-//! Records that other members have given for damaged ones. Each patch is a file of its own, so no whole record is overwritten.
+//! Records that other members have given for damaged ones. Each patch is a file of its own, so no
+//! whole record is overwritten.
 
 use std::ops::Range;
 
@@ -22,13 +23,20 @@ impl Patches {
         Ok(self.0.list()?.into_iter().filter_map(parse).collect())
     }
 
-    /// The records from an offset on, as far as one whole patch has them. `log` is the identity of their log.
+    /// The records from an offset on, as far as one whole patch has them. `log` is the identity of
+    /// their log.
     pub fn read(&mut self, log: u64, from: u64) -> Option<Vec<Bytes>> {
-        self.list().ok()?.into_iter().filter(|(offsets, _)| offsets.contains(&from)).find_map(|(offsets, file)| {
-            let bytes = self.0.read(&file, 0, u32::MAX.into()).ok()??;
-            let (_, records) = unseal(MAGIC, &bytes).filter(|(place, _)| *place == [log, offsets.start, offsets.end])?;
-            Some(decode::<Vec<Bytes>>(records)?.split_off(usize::try_from(from - offsets.start).ok()?))
-        })
+        self.list().ok()?.into_iter().filter(|(offsets, _)| offsets.contains(&from)).find_map(
+            |(offsets, file)| {
+                let bytes = self.0.read(&file, 0, u32::MAX.into()).ok()??;
+                let (_, records) = unseal(MAGIC, &bytes)
+                    .filter(|(place, _)| *place == [log, offsets.start, offsets.end])?;
+                Some(
+                    decode::<Vec<Bytes>>(records)?
+                        .split_off(usize::try_from(from - offsets.start).ok()?),
+                )
+            },
+        )
     }
 
     pub fn write(&mut self, log: u64, first: u64, records: &[Bytes]) -> Result<(), LogError> {
@@ -41,6 +49,9 @@ impl Patches {
     }
 
     pub fn remove_before(&mut self, lowest: u64) -> Result<(), LogError> {
-        self.list()?.into_iter().filter(|(offsets, _)| offsets.end <= lowest).try_for_each(|(_, file)| self.0.remove(&file))
+        self.list()?
+            .into_iter()
+            .filter(|(offsets, _)| offsets.end <= lowest)
+            .try_for_each(|(_, file)| self.0.remove(&file))
     }
 }

@@ -1,8 +1,11 @@
-//! The records of one generation: a local log, the [patches](super::patches) for its damage, and a backlog for a full disk.
+//! The records of one generation: a local log, the [patches](super::patches) for its damage, and a
+//! backlog for a full disk.
 //!
-//! Neither damage nor a full disk changes any result but that of a read. So all members keep the same state.
+//! Neither damage nor a full disk changes any result but that of a read. So all members keep the
+//! same state.
 //!
-//! A leader's snapshot adds its records to those that the member has. So the records may reach beyond the end of a state machine.
+//! A leader's snapshot adds its records to those that the member has. So the records may reach
+//! beyond the end of a state machine.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
@@ -21,11 +24,13 @@ use crate::commit_log::{Damage, DamageKind, Log, LogError, Record};
 use crate::lock;
 use crate::mutants::mutant;
 
-/// The limits of one answer, and of one part of a snapshot. Followers compute a leader's parts by them, so they never change.
+/// The limits of one answer, and of one part of a snapshot. Followers compute a leader's parts by
+/// them, so they never change.
 const PAGE_BYTES: u64 = 512 << 10;
 pub(super) const PAGE_RECORDS: usize = 8_192;
 
-/// The limits of one skip in a snapshot. Consensus waits while the lengths of these records are read.
+/// The limits of one skip in a snapshot. Consensus waits while the lengths of these records are
+/// read.
 const SKIP_SEGMENTS: usize = 64;
 const SKIP_RECORDS: usize = 1 << 20;
 
@@ -38,21 +43,25 @@ pub(super) struct Records {
     /// `None` until the first write.
     log: Option<Log<Prefixed>>,
     patches: Patches,
-    /// The records after the log, and the sum of their lengths. Raft's log keeps them until they are written.
+    /// The records after the log, and the sum of their lengths. Raft's log keeps them until they
+    /// are written.
     backlog: VecDeque<Bytes>,
     backlog_bytes: u64,
-    /// The records before this offset were truncated, and their space was freed ahead of the checkpoint.
+    /// The records before this offset were truncated, and their space was freed ahead of the
+    /// checkpoint.
     gone: u64,
     /// The lowest offset of the last checkpoint.
     needed_from: u64,
-    /// The first offset, the end and the error of each place that a read has failed at. Views share it.
+    /// The first offset, the end and the error of each place that a read has failed at. Views share
+    /// it.
     damage: Arc<Mutex<BTreeMap<u64, (u64, String)>>>,
 }
 
 /// Writing.
 impl Records {
     pub fn new(generations: &Arc<Generations>, generation: u64) -> Self {
-        let (patches, (backlog, damage)) = (Patches(Io(generations.writer.of(generation))), Default::default());
+        let (patches, (backlog, damage)) =
+            (Patches(Io(generations.writer.of(generation))), Default::default());
         Self {
             generations: Arc::clone(generations),
             generation,
@@ -69,7 +78,13 @@ impl Records {
     /// The records of a checkpoint, in this log.
     pub fn with(self, log: Log<Prefixed>, offsets: Range<u64>) -> Result<Self, LogError> {
         if log.lowest() > offsets.start || log.next() < offsets.end {
-            return Err(Damage::new(&format!("g{}-*.segment", self.generation), 0, offsets, DamageKind::Missing).into());
+            return Err(Damage::new(
+                &format!("g{}-*.segment", self.generation),
+                0,
+                offsets,
+                DamageKind::Missing,
+            )
+            .into());
         }
         Ok(Self { log: Some(log), ..self })
     }
@@ -106,7 +121,9 @@ impl Records {
     /// Turns the error of a full disk into `None`, if the log can continue after it.
     pub fn if_room<T>(&self, result: Result<T, LogError>) -> Result<Option<T>, LogError> {
         match result {
-            Err(error) if error.is_full() && !self.log.as_ref().is_some_and(Log::has_failed) => Ok(None),
+            Err(error) if error.is_full() && !self.log.as_ref().is_some_and(Log::has_failed) => {
+                Ok(None)
+            }
             result => result.map(Some),
         }
     }
@@ -122,10 +139,13 @@ impl Records {
 
     /// Returns whether a snapshot that begins at an offset can build on these records.
     pub fn reaches(&self, offset: u64) -> bool {
-        self.log.as_ref().is_some_and(|log| (log.lowest().max(self.needed_from)..log.next()).contains(&offset))
+        self.log
+            .as_ref()
+            .is_some_and(|log| (log.lowest().max(self.needed_from)..log.next()).contains(&offset))
     }
 
-    /// Removes those of some records that are here already. Committed records are the same at all members.
+    /// Removes those of some records that are here already. Committed records are the same at all
+    /// members.
     fn only_new(&self, first: u64, mut records: Vec<Bytes>) -> Vec<Bytes> {
         let known = usize::try_from(self.end().saturating_sub(first)).unwrap_or(usize::MAX);
         records.drain(..known.min(records.len()));
@@ -133,7 +153,12 @@ impl Records {
     }
 
     /// Adds a page of a snapshot. Returns false if there is no room.
-    pub fn restore(&mut self, first: u64, records: Vec<Bytes>, room: &Room) -> Result<bool, LogError> {
+    pub fn restore(
+        &mut self,
+        first: u64,
+        records: Vec<Bytes>,
+        room: &Room,
+    ) -> Result<bool, LogError> {
         let records = self.only_new(first, records);
         Ok(records.is_empty() || !self.has_backlog() && self.write(&records, room)?)
     }
@@ -150,17 +175,23 @@ impl Records {
     }
 
     fn report_backlog(&self, room: &Room) {
-        room.backlog_bytes.store(self.backlog_bytes + (self.backlog.len() * size_of::<Bytes>()) as u64, Relaxed);
+        room.backlog_bytes
+            .store(self.backlog_bytes + (self.backlog.len() * size_of::<Bytes>()) as u64, Relaxed);
     }
 
     pub fn has_backlog(&self) -> bool {
         !self.backlog.is_empty()
     }
 
-    /// Writes the backlog, and frees the records before `lowest` if room is short. Those of a backup or join in flight stay.
+    /// Writes the backlog, and frees the records before `lowest` if room is short. Those of a
+    /// backup or join in flight stay.
     pub fn make_room(&mut self, lowest: u64, room: &Room) -> Result<(), LogError> {
         let pins = self.generations.pins(self.generation);
-        let lowest = pins.iter().filter(|pin| !pin.is_idle()).map(|pin| pin.offsets.start).fold(lowest, u64::min);
+        let lowest = pins
+            .iter()
+            .filter(|pin| !pin.is_idle())
+            .map(|pin| pin.offsets.start)
+            .fold(lowest, u64::min);
         let mut is_tight = false;
         loop {
             room.look();
@@ -175,7 +206,9 @@ impl Records {
             is_tight |= room.is_tight();
             let Some(log) = self.log.as_mut().filter(|_| is_tight) else { return Ok(()) };
             let discarded = match log.discard(self.gone, lowest) {
-                Err(error) if error.is_full() && room.remove_spare() => log.discard(self.gone, lowest),
+                Err(error) if error.is_full() && room.remove_spare() => {
+                    log.discard(self.gone, lowest)
+                }
                 discarded => discarded,
             };
             let Some(Some(end)) = self.if_room(discarded)? else { return Ok(()) };
@@ -183,20 +216,30 @@ impl Records {
         }
     }
 
-    /// Removes the files of the records before the lowest offset of a new checkpoint, except those that views need.
+    /// Removes the files of the records before the lowest offset of a new checkpoint, except those
+    /// that views need.
     pub fn truncate(&mut self, lowest: u64) -> Result<(), LogError> {
         self.needed_from = lowest;
         self.follow_pins()?;
         let pins = self.generations.pins(self.generation);
-        let is_pinned =
-            |offsets: Range<u64>| pins.iter().any(|pin| pin.offsets.start < offsets.end && offsets.start <= pin.offsets.end);
+        let is_pinned = |offsets: Range<u64>| {
+            pins.iter()
+                .any(|pin| pin.offsets.start < offsets.end && offsets.start <= pin.offsets.end)
+        };
         self.log()?.remove_segments(|offsets| offsets.end <= lowest && !is_pinned(offsets))
     }
 
     /// Truncates the log as far as the last checkpoint and the views allow.
     pub fn follow_pins(&mut self) -> Result<(), LogError> {
-        let lowest = self.generations.pins(self.generation).iter().map(|pin| pin.offsets.start).fold(self.needed_from, u64::min);
-        let Some(log) = self.log.as_mut().filter(|log| lowest > log.lowest()) else { return Ok(()) };
+        let lowest = self
+            .generations
+            .pins(self.generation)
+            .iter()
+            .map(|pin| pin.offsets.start)
+            .fold(self.needed_from, u64::min);
+        let Some(log) = self.log.as_mut().filter(|log| lowest > log.lowest()) else {
+            return Ok(());
+        };
         log.truncate(lowest)?;
         self.patches.remove_before(lowest)
     }
@@ -205,7 +248,9 @@ impl Records {
 /// Reading.
 impl Records {
     fn backlog_from(&self, offset: u64) -> impl Iterator<Item = &Bytes> {
-        self.backlog.iter().skip(usize::try_from(offset.saturating_sub(self.written())).unwrap_or(usize::MAX))
+        self.backlog
+            .iter()
+            .skip(usize::try_from(offset.saturating_sub(self.written())).unwrap_or(usize::MAX))
     }
 
     /// The sum of the lengths of some records.
@@ -225,15 +270,22 @@ impl Records {
         if let Some(left) = bytes.checked_sub(self.backlog_bytes) {
             return self.log.as_mut().map_or(Ok(0), |log| log.offset_keeping(left));
         }
-        let kept = self.backlog.iter().rev().map_while(|record| bytes.checked_sub(record.len() as u64).map(|left| bytes = left));
+        let kept =
+            self.backlog.iter().rev().map_while(|record| {
+                bytes.checked_sub(record.len() as u64).map(|left| bytes = left)
+            });
         Ok(self.end() - kept.count() as u64)
     }
 
-    /// A page of records, and the error that has ended it early. Without one, it is the same page at all members and at all times.
+    /// A page of records, and the error that has ended it early. Without one, it is the same page
+    /// at all members and at all times.
     pub fn page(&mut self, from: u64, records_max: usize) -> (Vec<Bytes>, Result<(), LogError>) {
-        let mut page = Page { records: Vec::new(), from, records_max: records_max.min(PAGE_RECORDS) };
+        let mut page =
+            Page { records: Vec::new(), from, records_max: records_max.min(PAGE_RECORDS) };
         let mut result = self.fill(&mut page);
-        if let Err(LogError::Damaged(Damage { file, .. }) | LogError::Disk { file, .. }) = &mut result {
+        if let Err(LogError::Damaged(Damage { file, .. }) | LogError::Disk { file, .. }) =
+            &mut result
+        {
             *file = format!("g{}-{file}", self.generation);
         }
         // Most damage hits one record, and the next one can be found.
@@ -251,11 +303,13 @@ impl Records {
         (page.records.into_iter().map(|record| record.payload).collect(), result)
     }
 
-    /// The first pages of some records that are here in full: the offset after them, and the length of each in a snapshot.
+    /// The first pages of some records that are here in full: the offset after them, and the length
+    /// of each in a snapshot.
     pub fn known_pages(&mut self, offsets: Range<u64>) -> (u64, Vec<u64>) {
         let (mut end, mut pages) = (offsets.start, Vec::new());
         let (mut page, mut bytes) = (Vec::new(), 0);
-        let lengths = self.log.iter_mut().flat_map(|log| log.lengths_from(offsets.start, SKIP_SEGMENTS));
+        let lengths =
+            self.log.iter_mut().flat_map(|log| log.lengths_from(offsets.start, SKIP_SEGMENTS));
         for (_, len) in offsets.clone().zip(lengths.map(u64::from)).take(SKIP_RECORDS) {
             if !fits_page(page.len(), PAGE_RECORDS, bytes + len) {
                 end += page.len() as u64;
@@ -271,7 +325,8 @@ impl Records {
     fn fill(&mut self, page: &mut Page) -> Result<(), LogError> {
         let mut searched = None;
         while let Some(log) = self.log.as_mut().filter(|log| page.next() < log.next())
-            && let Err(error) = log.read_on(page.next(), &mut page.records, page.records_max, PAGE_BYTES)
+            && let Err(error) =
+                log.read_on(page.next(), &mut page.records, page.records_max, PAGE_BYTES)
         {
             let at = page.next();
             if let Some(patch) = self.patches.read(log.identity(), at) {
@@ -290,7 +345,11 @@ impl Records {
 
     /// The offset after the records that an error at an offset may concern.
     fn end_of(&self, error: &LogError, at: u64) -> u64 {
-        let end = if let LogError::Damaged(damage) = error { damage.records.end } else { at + PAGE_RECORDS as u64 };
+        let end = if let LogError::Damaged(damage) = error {
+            damage.records.end
+        } else {
+            at + PAGE_RECORDS as u64
+        };
         end.min(self.written()).max(at + 1)
     }
 }
@@ -310,7 +369,8 @@ impl Records {
         result.map_or_else(|error| self.end_of(&error, next), |()| next)
     }
 
-    /// Writes the lost lengths of the segments that end among some records. The next pass repeats a failure.
+    /// Writes the lost lengths of the segments that end among some records. The next pass repeats a
+    /// failure.
     fn repair_lengths(&mut self, offsets: Range<u64>) -> Option<()> {
         let log = self.log.as_mut().filter(|log| !log.has_failed())?;
         let lowest = log.lowest();
@@ -338,7 +398,8 @@ impl Records {
         lock(&self.damage).iter().map(|(first, (end, why))| (*first..*end, why.clone())).collect()
     }
 
-    /// Takes another member's records, and checks those after them. Returns false if there is no room.
+    /// Takes another member's records, and checks those after them. Returns false if there is no
+    /// room.
     pub fn patch(&mut self, first: u64, records: &[Bytes], room: &Room) -> Result<bool, LogError> {
         if !room.may_write(bytes_of(records)) {
             return Ok(false);
@@ -368,7 +429,11 @@ impl Page {
         more.all(|payload| {
             bytes += payload.len() as u64;
             let fits = fits_page(self.records.len(), self.records_max, bytes);
-            self.records.extend(fits.then(|| Record { offset: self.next(), payload: payload.clone(), tag: None }));
+            self.records.extend(fits.then(|| Record {
+                offset: self.next(),
+                payload: payload.clone(),
+                tag: None,
+            }));
             fits
         })
     }

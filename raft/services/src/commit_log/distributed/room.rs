@@ -1,7 +1,7 @@
 //! The room on a member's volume, which Raft's log may share.
 //!
-//! Records give way to that log, because a truncation must pass through it. Room is counted in segments. A *spare* file keeps two
-//! of them from other programs.
+//! Records give way to that log, because a truncation must pass through it. Room is counted in
+//! segments. A *spare* file keeps two of them from other programs.
 //!
 //! | free segments | the member |
 //! | --- | --- |
@@ -10,7 +10,8 @@
 //! | under 1.5 | keeps committed records in memory, as a *backlog* |
 //! | under 0.5 | takes no append from its leader |
 //!
-//! A disk that does not tell its room is full while there is a backlog. Not here: the room of the others ([`crate::peers`]).
+//! A disk that does not tell its room is full while there is a backlog. Not here: the room of the
+//! others ([`crate::peers`]).
 
 use std::fmt;
 use std::panic::RefUnwindSafe;
@@ -29,13 +30,15 @@ use crate::lock;
 use crate::mutants::mutant;
 use crate::peers::Budget;
 
-/// The longest segment that counts here. Commands wait while a full one is synced, so it is shorter than that of a local log.
+/// The longest segment that counts here. Commands wait while a full one is synced, so it is shorter
+/// than that of a local log.
 pub(super) const SEGMENT_BYTES_MAX: u64 = 16 << 20;
 
 /// A follower with so many bytes of backlog takes no further append.
 const BACKLOG_BYTES_MAX: u64 = 64 << 20;
 
-pub(super) const NO_ROOM_FOR_SNAPSHOT: &str = "found no room for a copy of the records, expected a larger volume";
+pub(super) const NO_ROOM_FOR_SNAPSHOT: &str =
+    "found no room for a copy of the records, expected a larger volume";
 
 const UNKNOWN: u64 = u64::MAX;
 
@@ -49,7 +52,8 @@ pub(super) struct Room {
     free: AtomicU64,
     unseen: AtomicU64,
     has_spare: AtomicBool,
-    /// About the bytes of a leader's appends that were taken and are not applied. They may not have reached the disk yet.
+    /// About the bytes of a leader's appends that were taken and are not applied. They may not have
+    /// reached the disk yet.
     taken: AtomicU64,
     pub backlog_bytes: AtomicU64,
     /// True from a leader's snapshot that did not fit until the next one, or the next command.
@@ -84,7 +88,9 @@ impl Room {
     }
 
     fn with_spare(&self) -> u64 {
-        self.free.load(Relaxed).saturating_add(u64::from(self.has_spare.load(Relaxed)) * 2 * self.segment_bytes)
+        self.free
+            .load(Relaxed)
+            .saturating_add(u64::from(self.has_spare.load(Relaxed)) * 2 * self.segment_bytes)
     }
 
     fn measure(&self) {
@@ -106,10 +112,14 @@ impl Room {
         }
     }
 
-    /// The file has the name of Raft's own reserve, which a folder removes before its start writes anything.
+    /// The file has the name of Raft's own reserve, which a folder removes before its start writes
+    /// anything.
     pub fn make_spare(&self) {
         self.look();
-        if !self.has_spare.load(Relaxed) && !self.is_under(9) && self.backlog_bytes.load(Relaxed) == 0 {
+        if !self.has_spare.load(Relaxed)
+            && !self.is_under(9)
+            && self.backlog_bytes.load(Relaxed) == 0
+        {
             let (io, file) = (&mut *lock(&self.writer), reserve_name());
             let made = io.create(&file).and_then(|()| io.allocate(&file, 2 * self.segment_bytes));
             self.has_spare.store(made.inspect_err(|_| _ = io.remove(&file)).is_ok(), Relaxed);
@@ -142,9 +152,14 @@ impl Room {
     /// Returns whether a follower has room for an append in Raft's log.
     fn take(&self, bytes: u64) -> bool {
         let free = self.with_spare().saturating_sub(self.taken.load(Relaxed));
-        let fits = free >= self.segment_bytes / 2 && self.backlog_bytes.load(Relaxed) < BACKLOG_BYTES_MAX;
+        let fits =
+            free >= self.segment_bytes / 2 && self.backlog_bytes.load(Relaxed) < BACKLOG_BYTES_MAX;
         // An append that was sent twice or replaced is never applied, so each refusal forgets some.
-        self.taken.update(Relaxed, Relaxed, |taken| if fits { taken + bytes } else { taken / 4 * 3 });
+        self.taken.update(
+            Relaxed,
+            Relaxed,
+            |taken| if fits { taken + bytes } else { taken / 4 * 3 },
+        );
         fits
     }
 
@@ -153,7 +168,8 @@ impl Room {
         self.lacks_snapshot.store(false, Relaxed);
     }
 
-    /// The bytes of appends that this member can surely take. Each is written twice: to Raft's log, and as a record.
+    /// The bytes of appends that this member can surely take. Each is written twice: to Raft's log,
+    /// and as a record.
     pub fn credit(&self) -> u64 {
         self.look();
         match self.free.load(Relaxed) {
@@ -177,11 +193,15 @@ impl Room {
         if self.lacks_snapshot.load(Relaxed) {
             return Some("lags, because it has no room for the records that it lacks");
         }
-        self.is_full().then_some("has no room for more records, so it refuses appends as a leader, and may lag as a follower")
+        self.is_full().then_some(
+            "has no room for more records, so it refuses appends as a leader, and may lag as a \
+             follower",
+        )
     }
 }
 
-/// The room as the driver sees it. A handle outlives its member, and must not keep the folder locked.
+/// The room as the driver sees it. A handle outlives its member, and must not keep the folder
+/// locked.
 pub(super) struct Gate(pub Weak<Room>);
 
 /// Each field of a room is valid by itself.

@@ -27,7 +27,10 @@ pub enum LogError {
         limit: u64,
     },
     /// The offsets of a batch would not fit into 64 bits. No record of it was appended.
-    #[error("found {records} records to append at offset {next}, expected offsets below {}", u64::MAX)]
+    #[error(
+        "found {records} records to append at offset {next}, expected offsets below {}",
+        u64::MAX
+    )]
     OffsetsExhausted {
         /// The offset of the next record.
         next: u64,
@@ -65,7 +68,8 @@ pub enum LogError {
         /// The path and the operating system's error.
         reason: String,
     },
-    /// The disk refused an operation. The log continues unless [`Log::has_failed`](super::Log::has_failed).
+    /// The disk refused an operation. The log continues unless
+    /// [`Log::has_failed`](super::Log::has_failed).
     #[error("{file}: cannot be {doing}: {error}")]
     Disk {
         /// The file's name, or `.` for the folder.
@@ -75,7 +79,8 @@ pub enum LogError {
         /// The disk's error.
         error: DiskError,
     },
-    /// An earlier change failed, so nobody knows what is durable. The log takes changes again after it is opened anew.
+    /// An earlier change failed, so nobody knows what is durable. The log takes changes again after
+    /// it is opened anew.
     #[error("found a log whose disk has failed ({cause}), expected it to be opened again")]
     Failed {
         /// The earlier error.
@@ -137,7 +142,12 @@ pub enum DamageKind {
 }
 
 impl Damage {
-    pub(crate) fn new(file: &impl fmt::Display, position: u64, records: Range<u64>, kind: DamageKind) -> Self {
+    pub(crate) fn new(
+        file: &impl fmt::Display,
+        position: u64,
+        records: Range<u64>,
+        kind: DamageKind,
+    ) -> Self {
         Self { file: file.to_string(), position, records, kind }
     }
 }
@@ -147,12 +157,27 @@ impl fmt::Display for Damage {
         write!(f, "{}, byte {}: ", self.file, self.position)?;
         match self.kind {
             DamageKind::Missing => write!(f, "found no such file, expected it in the log's folder"),
-            DamageKind::Cut { expected_bytes } => write!(f, "found the end of the file, expected {expected_bytes} bytes"),
-            DamageKind::Flipped => write!(f, "found a wrong checksum, expected the bytes that were written"),
-            DamageKind::Swapped { first } => write!(f, "found the segment that begins at offset {first}, expected this one"),
-            DamageKind::Foreign => write!(f, "found a file of another log, expected one of this log"),
-            DamageKind::Unlisted => write!(f, "found a segment that is newer than the state files, expected files of one time"),
+            DamageKind::Cut { expected_bytes } => {
+                write!(f, "found the end of the file, expected {expected_bytes} bytes")
+            }
+            DamageKind::Flipped => {
+                write!(f, "found a wrong checksum, expected the bytes that were written")
+            }
+            DamageKind::Swapped { first } => {
+                write!(f, "found the segment that begins at offset {first}, expected this one")
+            }
+            DamageKind::Foreign => {
+                write!(f, "found a file of another log, expected one of this log")
+            }
+            DamageKind::Unlisted => write!(
+                f,
+                "found a segment that is newer than the state files, expected files of one time"
+            ),
         }?;
-        if self.records.is_empty() { Ok(()) } else { write!(f, "; records {:?} cannot be read", self.records) }
+        if self.records.is_empty() {
+            Ok(())
+        } else {
+            write!(f, "; records {:?} cannot be read", self.records)
+        }
     }
 }

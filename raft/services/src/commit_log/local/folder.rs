@@ -12,7 +12,8 @@ use squall_raft::server::files::{Files, OpenError, Place, ReadOnly};
 use super::{Log, LogError, LogOptions};
 
 impl Log {
-    /// Opens the log in a folder, and makes both if they are missing. The folder is locked until the log is dropped.
+    /// Opens the log in a folder, and makes both if they are missing. The folder is locked until
+    /// the log is dropped.
     ///
     /// # Errors
     /// If the folder is in use or cannot be written, and as [`Self::open_on`].
@@ -35,7 +36,9 @@ impl Log {
 /// Makes and locks a folder, and draws the identity for a new log in it.
 pub(crate) fn open_folder(path: &Path, options: &mut LogOptions) -> Result<Files, LogError> {
     if path.as_os_str().is_empty() {
-        return Err(LogError::Folder { reason: "found an empty path, expected the folder of a log".to_owned() });
+        return Err(LogError::Folder {
+            reason: "found an empty path, expected the folder of a log".to_owned(),
+        });
     }
     #[expect(clippy::disallowed_types, reason = "two real folders must get different numbers")]
     options.identity.get_or_insert_with(|| std::hash::RandomState::new().hash_one(path));
@@ -43,12 +46,16 @@ pub(crate) fn open_folder(path: &Path, options: &mut LogOptions) -> Result<Files
 }
 
 /// Like [`open_folder`], for the records of a member, and with a second handle that only reads.
-pub(crate) fn open_twice(path: &Path, options: &mut LogOptions) -> Result<(Files, ReadOnly), LogError> {
+pub(crate) fn open_twice(
+    path: &Path,
+    options: &mut LogOptions,
+) -> Result<(Files, ReadOnly), LogError> {
     // Nothing here depends on the number of a boot, so a new folder gives one for a damaged one.
     if Place::find(path).is_ok_and(|place| place.obstacles().iter().any(is_of_boot)) {
         let new = path.join("new");
         drop(Folder::open(&new).map_err(refused)?);
-        fs::rename(new.join("boot"), path.join("boot")).map_err(|error| failed(path, "repaired", &error))?;
+        fs::rename(new.join("boot"), path.join("boot"))
+            .map_err(|error| failed(path, "repaired", &error))?;
         remove(&new)?;
     }
     Ok((open_folder(path, options)?, read_folder(path)?))
@@ -60,7 +67,11 @@ const fn is_of_boot(obstacle: &OpenError) -> bool {
 
 /// Checks that [`open_twice`] would find a folder, and would have the rights that it needs.
 pub(crate) fn may_open(path: &Path) -> Result<(), LogError> {
-    let obstacle = Place::find(path).map_err(refused)?.obstacles().into_iter().find(|obstacle| !is_of_boot(obstacle));
+    let obstacle = Place::find(path)
+        .map_err(refused)?
+        .obstacles()
+        .into_iter()
+        .find(|obstacle| !is_of_boot(obstacle));
     obstacle.map_or(Ok(()), |obstacle| Err(refused(obstacle)))
 }
 
@@ -85,10 +96,16 @@ fn refused(error: OpenError) -> LogError {
     }
 }
 
-/// Removes what [`Folder::open`] has made, while the lock is still held. Other files stay, and so does their folder.
+/// Removes what [`Folder::open`] has made, while the lock is still held. Other files stay, and so
+/// does their folder.
 pub(super) fn remove(folder: &Path) -> Result<(), LogError> {
     let check = |path: &Path, result: std::io::Result<()>| match result {
-        Err(error) if !matches!(error.kind(), ErrorKind::NotFound | ErrorKind::DirectoryNotEmpty | ErrorKind::ResourceBusy) => {
+        Err(error)
+            if !matches!(
+                error.kind(),
+                ErrorKind::NotFound | ErrorKind::DirectoryNotEmpty | ErrorKind::ResourceBusy
+            ) =>
+        {
             Err(failed(path, "removed", &error))
         }
         _ => Ok(()),
@@ -97,7 +114,10 @@ pub(super) fn remove(folder: &Path) -> Result<(), LogError> {
     if !log.is_symlink() {
         check(&log, fs::remove_dir(&log))?;
     }
-    ["boot", "lock"].map(|name| folder.join(name)).iter().try_for_each(|file| check(file, fs::remove_file(file)))?;
+    ["boot", "lock"]
+        .map(|name| folder.join(name))
+        .iter()
+        .try_for_each(|file| check(file, fs::remove_file(file)))?;
     check(folder, fs::remove_dir(folder))
 }
 

@@ -10,7 +10,8 @@ use crate::commit_log::crc32c;
 
 const VERSION: u32 = 1;
 
-/// A power loss may destroy each sector that is being written. So no write touches a sector that holds a durable record.
+/// A power loss may destroy each sector that is being written. So no write touches a sector that
+/// holds a durable record.
 pub(super) const SECTOR_BYTES: u64 = 512;
 
 /// The checksum and the length in front of each record.
@@ -76,7 +77,8 @@ impl Segment {
         header
     }
 
-    /// The mark that follows the records before `end` once they are durable. It is at the start of the next sector.
+    /// The mark that follows the records before `end` once they are durable. It is at the start of
+    /// the next sector.
     pub fn mark(&self, end: Point) -> Vec<u8> {
         seal(MARK, [self.log, self.number, next_sector(end.position), end.offset, end.payload], &[])
     }
@@ -84,8 +86,13 @@ impl Segment {
     /// The point of the mark with which `bytes` begin, if it was written for this position.
     #[inline]
     pub fn marked(&self, bytes: &[u8], position: u64) -> Option<Point> {
-        let ([log, number, at, offset, payload], _) = unseal(MARK, bytes.get(..MARK_BYTES).filter(|it| it.starts_with(MARK))?)?;
-        ((log, number, at) == (self.log, self.number, position)).then_some(Point { offset, position, payload })
+        let ([log, number, at, offset, payload], _) =
+            unseal(MARK, bytes.get(..MARK_BYTES).filter(|it| it.starts_with(MARK))?)?;
+        ((log, number, at) == (self.log, self.number, position)).then_some(Point {
+            offset,
+            position,
+            payload,
+        })
     }
 
     pub fn index(&self, points: &[Point]) -> Vec<u8> {
@@ -96,16 +103,21 @@ impl Segment {
 
     /// The points of this segment's index, or `None` if the bytes are something else.
     pub fn indexed(&self, bytes: &[u8]) -> Option<Vec<Point>> {
-        let (_, mut rest) = unseal(INDEX, bytes).filter(|(owner, _)| *owner == [self.log, self.number])?;
+        let (_, mut rest) =
+            unseal(INDEX, bytes).filter(|(owner, _)| *owner == [self.log, self.number])?;
         // The tail may have been cut since.
-        let points: Vec<_> = std::iter::from_fn(|| Point::get(&mut rest)).filter(|it| it.offset <= self.end.offset).collect();
+        let points: Vec<_> = std::iter::from_fn(|| Point::get(&mut rest))
+            .filter(|it| it.offset <= self.end.offset)
+            .collect();
         (points.first() == Some(&self.start)).then_some(points)
     }
 }
 
 impl Point {
     pub fn put(&self, out: &mut Vec<u8>) {
-        [self.offset, self.position, self.payload].into_iter().for_each(|word| out.put_u64_le(word));
+        [self.offset, self.position, self.payload]
+            .into_iter()
+            .for_each(|word| out.put_u64_le(word));
     }
 
     pub fn get(bytes: &mut &[u8]) -> Option<Self> {
@@ -123,16 +135,27 @@ pub(super) fn owner(header: &[u8]) -> Option<[u64; 3]> {
 pub(super) fn number_of(file: &FileName) -> Option<(u64, bool)> {
     let (stem, kind) = file.0.split_once('.')?;
     let (first, number) = stem.split_once('-')?;
-    let is_ours = first.len() == 20 && first.parse::<u64>().is_ok() && matches!(kind, "segment" | "index" | "lengths");
+    let is_ours = first.len() == 20
+        && first.parse::<u64>().is_ok()
+        && matches!(kind, "segment" | "index" | "lengths");
     is_ours.then_some((number.parse().ok()?, kind == "segment"))
 }
 
 /// Appends a record. Its length must be below 2 GiB.
 #[inline]
-pub(super) fn put_record(out: &mut Vec<u8>, log: u64, offset: u64, tag: Option<Tag>, payload: &[u8]) {
+pub(super) fn put_record(
+    out: &mut Vec<u8>,
+    log: u64,
+    offset: u64,
+    tag: Option<Tag>,
+    payload: &[u8],
+) {
     let begin = out.len();
     out.put_u32_le(0);
-    out.put_u32_le(u32::try_from(payload.len()).expect("the length was checked") | if tag.is_some() { HAS_TAG } else { 0 });
+    out.put_u32_le(
+        u32::try_from(payload.len()).expect("the length was checked")
+            | if tag.is_some() { HAS_TAG } else { 0 },
+    );
     if let Some((origin, number)) = tag {
         out.put_u64_le(origin);
         out.put_u64_le(number);
@@ -142,7 +165,8 @@ pub(super) fn put_record(out: &mut Vec<u8>, log: u64, offset: u64, tag: Option<T
     out[begin..][..4].copy_from_slice(&checksum.to_le_bytes());
 }
 
-/// The lengths of tag and payload of the record with which `bytes` begin. Nothing has vouched for them yet.
+/// The lengths of tag and payload of the record with which `bytes` begin. Nothing has vouched for
+/// them yet.
 #[inline]
 pub(super) fn lengths(bytes: &[u8]) -> Option<(usize, usize)> {
     let len = u32::from_le_bytes(*bytes.get(4..)?.first_chunk()?);
@@ -152,7 +176,9 @@ pub(super) fn lengths(bytes: &[u8]) -> Option<(usize, usize)> {
 /// Returns whether `frame` is the whole record with this offset.
 #[inline]
 pub(super) fn is_record(frame: &[u8], log: u64, offset: u64) -> bool {
-    frame.split_first_chunk().is_some_and(|(found, rest)| u32::from_le_bytes(*found) == checksum(rest, log, offset))
+    frame
+        .split_first_chunk()
+        .is_some_and(|(found, rest)| u32::from_le_bytes(*found) == checksum(rest, log, offset))
 }
 
 /// A record's checksum depends on its log and its offset, so it does not match at any other place.
@@ -163,7 +189,8 @@ fn checksum(bytes: &[u8], log: u64, offset: u64) -> u32 {
     crc32c(bytes) ^ place as u32 ^ (place >> 32) as u32
 }
 
-/// Makes a block: magic, version, the length of the block, some words, other bytes, and a checksum of all that.
+/// Makes a block: magic, version, the length of the block, some words, other bytes, and a checksum
+/// of all that.
 pub(crate) fn seal<const N: usize>(magic: &[u8; 8], words: [u64; N], rest: &[u8]) -> Vec<u8> {
     let mut out = magic.to_vec();
     out.put_u32_le(VERSION);
@@ -174,7 +201,8 @@ pub(crate) fn seal<const N: usize>(magic: &[u8; 8], words: [u64; N], rest: &[u8]
     out
 }
 
-/// The version and the content of the block with which `bytes` begin. Every version keeps this envelope.
+/// The version and the content of the block with which `bytes` begin. Every version keeps this
+/// envelope.
 fn envelope<'a>(magic: &[u8; 8], bytes: &'a [u8]) -> Option<(u32, &'a [u8])> {
     let mut head = bytes.strip_prefix(magic)?;
     let (version, len) = (head.try_get_u32_le().ok()?, head.try_get_u32_le().ok()?);
@@ -183,16 +211,26 @@ fn envelope<'a>(magic: &[u8; 8], bytes: &'a [u8]) -> Option<(u32, &'a [u8])> {
 }
 
 /// Refuses a whole block of another version, which must not be taken for a damaged one.
-pub(crate) fn check_version(file: &FileName, magic: &[u8; 8], bytes: &[u8]) -> Result<(), LogError> {
+pub(crate) fn check_version(
+    file: &FileName,
+    magic: &[u8; 8],
+    bytes: &[u8],
+) -> Result<(), LogError> {
     match envelope(magic, bytes) {
-        Some((found, _)) if found != VERSION => Err(LogError::Version { file: file.to_string(), found, expected: VERSION }),
+        Some((found, _)) if found != VERSION => {
+            Err(LogError::Version { file: file.to_string(), found, expected: VERSION })
+        }
         _ => Ok(()),
     }
 }
 
 /// The inverse of [`seal`].
-pub(crate) fn unseal<'a, const N: usize>(magic: &[u8; 8], bytes: &'a [u8]) -> Option<([u64; N], &'a [u8])> {
-    let (_, mut rest) = envelope(magic, bytes).filter(|(version, rest)| *version == VERSION && rest.len() >= 8 * N)?;
+pub(crate) fn unseal<'a, const N: usize>(
+    magic: &[u8; 8],
+    bytes: &'a [u8],
+) -> Option<([u64; N], &'a [u8])> {
+    let (_, mut rest) = envelope(magic, bytes)
+        .filter(|(version, rest)| *version == VERSION && rest.len() >= 8 * N)?;
     Some((std::array::from_fn(|_| rest.get_u64_le()), rest))
 }
 

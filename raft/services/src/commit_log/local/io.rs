@@ -16,15 +16,24 @@ impl<D: Disk> Io<D> {
     pub fn list(&mut self) -> Result<Vec<(FileName, u64)>, LogError> {
         match self.run(&DiskOp::List, ".", "listed")? {
             DiskReply::Files(files) => Ok(files),
-            _ => Err(LogError::Disk { file: ".".to_owned(), doing: "listed", error: DiskError::Io }),
+            _ => {
+                Err(LogError::Disk { file: ".".to_owned(), doing: "listed", error: DiskError::Io })
+            }
         }
     }
 
     /// Returns `None` if there is no such file.
-    pub fn read(&mut self, file: &FileName, offset: u64, len: u64) -> Result<Option<Bytes>, LogError> {
+    pub fn read(
+        &mut self,
+        file: &FileName,
+        offset: u64,
+        len: u64,
+    ) -> Result<Option<Bytes>, LogError> {
         match self.run(&DiskOp::Read { file: file.clone(), offset, len }, &file.0, "read") {
             Ok(DiskReply::Bytes(bytes)) => Ok(Some(bytes)),
-            Ok(_) => Err(LogError::Disk { file: file.to_string(), doing: "read", error: DiskError::Io }),
+            Ok(_) => {
+                Err(LogError::Disk { file: file.to_string(), doing: "read", error: DiskError::Io })
+            }
             Err(LogError::Disk { error: DiskError::NotFound, .. }) => Ok(None),
             Err(error) => Err(error),
         }
@@ -36,8 +45,18 @@ impl<D: Disk> Io<D> {
         self.run(&DiskOp::Create { file: file.clone() }, &file.0, "created").map(drop)
     }
 
-    pub fn write(&mut self, file: &FileName, offset: u64, bytes: impl Into<Bytes>) -> Result<(), LogError> {
-        self.run(&DiskOp::Write { file: file.clone(), offset, bytes: bytes.into() }, &file.0, "written").map(drop)
+    pub fn write(
+        &mut self,
+        file: &FileName,
+        offset: u64,
+        bytes: impl Into<Bytes>,
+    ) -> Result<(), LogError> {
+        self.run(
+            &DiskOp::Write { file: file.clone(), offset, bytes: bytes.into() },
+            &file.0,
+            "written",
+        )
+        .map(drop)
     }
 
     pub fn allocate(&mut self, file: &FileName, len: u64) -> Result<(), LogError> {
@@ -57,7 +76,8 @@ impl<D: Disk> Io<D> {
     }
 
     pub fn rename(&mut self, from: &FileName, to: &FileName) -> Result<(), LogError> {
-        self.run(&DiskOp::Rename { from: from.clone(), to: to.clone() }, &from.0, "renamed").map(drop)
+        self.run(&DiskOp::Rename { from: from.clone(), to: to.clone() }, &from.0, "renamed")
+            .map(drop)
     }
 
     /// Removes a file if it is there.

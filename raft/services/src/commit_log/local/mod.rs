@@ -1,6 +1,7 @@
 //! The local log: records in the segment files of one folder.
 //!
-//! Not here: the layout of the files, which the manual has. Read next: the modules in the order of their declaration.
+//! Not here: the layout of the files, which the manual has. Read next: the modules in the order of
+//! their declaration.
 
 mod error;
 
@@ -48,7 +49,8 @@ pub(super) use state::check_state;
 use format::{Point, Segment};
 use state::{State, StateFiles};
 
-/// Records with consecutive offsets, in the files of one folder. Every method blocks until the disk has answered.
+/// Records with consecutive offsets, in the files of one folder. Every method blocks until the disk
+/// has answered.
 ///
 /// ```
 /// use squall_raft::server::stores::MemDisk;
@@ -70,7 +72,8 @@ pub struct Log<D: Disk = Files> {
     files: StateFiles,
     /// The end of the log in the state files.
     stated: u64,
-    /// The end of the records that are known to be durable, if others follow it in the newest segment.
+    /// The end of the records that are known to be durable, if others follow it in the newest
+    /// segment.
     unsynced: Option<Point>,
     /// The index of the newest segment, while that takes appends.
     points: Vec<Point>,
@@ -122,7 +125,8 @@ impl<D: Disk> Log<D> {
         self.state.end().payload - self.state.dropped
     }
 
-    /// The length of all segment files, with checksums, padding, and truncated records that share a file with others.
+    /// The length of all segment files, with checksums, padding, and truncated records that share a
+    /// file with others.
     #[must_use]
     pub fn disk_bytes(&self) -> u64 {
         self.state.segments.iter().map(|segment| segment.end.position).sum()
@@ -134,13 +138,15 @@ impl<D: Disk> Log<D> {
         &self.options
     }
 
-    /// Returns whether a change has failed with an unknown result. The log then refuses changes until it is opened again.
+    /// Returns whether a change has failed with an unknown result. The log then refuses changes
+    /// until it is opened again.
     #[must_use]
     pub const fn has_failed(&self) -> bool {
         self.failure.is_some()
     }
 
-    /// Syncs the log and notes its end, so that the next start notices if the newest segment was cut.
+    /// Syncs the log and notes its end, so that the next start notices if the newest segment was
+    /// cut.
     ///
     /// # Errors
     /// If the disk fails.
@@ -153,7 +159,8 @@ impl<D: Disk> Log<D> {
         if self.stated == self.next() { Ok(()) } else { self.commit(self.state.clone()) }
     }
 
-    /// The replicator's note, and the offset before which no record has changed since it was written.
+    /// The replicator's note, and the offset before which no record has changed since it was
+    /// written.
     pub(crate) fn note(&self) -> (Bytes, u64) {
         (self.state.note.clone(), self.state.noted)
     }
@@ -169,20 +176,26 @@ impl<D: Disk> Log<D> {
         self.state.log
     }
 
-    /// The tag of a record. One that no replicator has appended is known by its place, which no other record ever has.
+    /// The tag of a record. One that no replicator has appended is known by its place, which no
+    /// other record ever has.
     pub(crate) fn tag_of(&self, record: &Record) -> Tag {
-        record.tag.unwrap_or_else(|| (self.state.log ^ self.segment_of(record.offset).number.reverse_bits(), record.offset))
+        record.tag.unwrap_or_else(|| {
+            (self.state.log ^ self.segment_of(record.offset).number.reverse_bits(), record.offset)
+        })
     }
 
-    /// The present records through another handle on the same files. The view writes nothing, and appends do not disturb it.
+    /// The present records through another handle on the same files. The view writes nothing, and
+    /// appends do not disturb it.
     pub(crate) fn view_on<R: Disk>(&self, disk: R) -> Log<R> {
-        let mut view = Log::of(Io(disk), self.options.clone(), self.files.clone(), self.state.clone());
+        let mut view =
+            Log::of(Io(disk), self.options.clone(), self.files.clone(), self.state.clone());
         view.points = self.points.clone();
         view.read_only()
     }
 
     fn read_only(mut self) -> Self {
-        self.failure = Some(LogError::Folder { reason: "a view of a log is never written".to_owned() });
+        self.failure =
+            Some(LogError::Folder { reason: "a view of a log is never written".to_owned() });
         self
     }
 
@@ -209,7 +222,8 @@ impl<D: Disk> Log<D> {
         self.state.segments.last().copied().filter(|_| self.state.is_open)
     }
 
-    /// Makes a state the present one, and removes the segments that it no longer lists. Its records must be durable.
+    /// Makes a state the present one, and removes the segments that it no longer lists. Its records
+    /// must be durable.
     fn commit(&mut self, state: State) -> Result<(), LogError> {
         self.check_usable()?;
         let reserved = self.files.reserve(&mut self.io, &state);
@@ -217,7 +231,9 @@ impl<D: Disk> Log<D> {
         self.files.write(&mut self.io, &state).map_err(|error| self.fail(error))?;
         let former = std::mem::replace(&mut self.state, state);
         self.stated = self.next();
-        let is_listed = |it: &&Segment| self.state.segments.binary_search_by_key(&it.number, |kept| kept.number).is_ok();
+        let is_listed = |it: &&Segment| {
+            self.state.segments.binary_search_by_key(&it.number, |kept| kept.number).is_ok()
+        };
         for segment in former.segments.iter().filter(|it| !is_listed(it)) {
             // The change has taken effect. The next start removes a file that stays.
             segment.files().iter().for_each(|file| _ = self.io.remove(file));
@@ -226,7 +242,9 @@ impl<D: Disk> Log<D> {
     }
 
     fn check_usable(&self) -> Result<(), LogError> {
-        self.failure.clone().map_or(Ok(()), |cause| Err(LogError::Failed { cause: Box::new(cause) }))
+        self.failure
+            .clone()
+            .map_or(Ok(()), |cause| Err(LogError::Failed { cause: Box::new(cause) }))
     }
 
     fn fail(&mut self, error: LogError) -> LogError {
@@ -236,7 +254,11 @@ impl<D: Disk> Log<D> {
 
     /// Checks that an offset is between two records, or at either end.
     fn check_bound(&self, offset: u64) -> Result<(), LogError> {
-        if (self.lowest()..=self.next()).contains(&offset) { Ok(()) } else { Err(self.out_of_range(offset)) }
+        if (self.lowest()..=self.next()).contains(&offset) {
+            Ok(())
+        } else {
+            Err(self.out_of_range(offset))
+        }
     }
 
     fn out_of_range(&self, offset: u64) -> LogError {
@@ -255,6 +277,9 @@ impl<D: Disk> Drop for Log<D> {
 
 impl<D: Disk> fmt::Debug for Log<D> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Log").field("range", &self.range()).field("segments", &self.state.segments.len()).finish_non_exhaustive()
+        f.debug_struct("Log")
+            .field("range", &self.range())
+            .field("segments", &self.state.segments.len())
+            .finish_non_exhaustive()
     }
 }

@@ -19,10 +19,16 @@ impl LogOptions {
     /// Segments of 64 MiB, and records of at most 16 MiB.
     #[must_use]
     pub const fn new() -> Self {
-        Self { segment_bytes: 64 << 20, record_bytes_max: 16 << 20, identity: None, accepts_damage: false }
+        Self {
+            segment_bytes: 64 << 20,
+            record_bytes_max: 16 << 20,
+            identity: None,
+            accepts_damage: false,
+        }
     }
 
-    /// A segment of this length takes no further batch. A start reads the newest segment, and truncation frees whole segments.
+    /// A segment of this length takes no further batch. A start reads the newest segment, and
+    /// truncation frees whole segments.
     #[must_use]
     pub const fn segment_bytes(self, segment_bytes: u64) -> Self {
         Self { segment_bytes, ..self }
@@ -34,14 +40,15 @@ impl LogOptions {
         Self { record_bytes_max: bytes.min(1 << 30), ..self }
     }
 
-    /// The number by which a new log tells its files from those of other logs. An existing log keeps its own.
-    /// By default a log in a real folder draws one, and a log on another disk has 0.
+    /// The number by which a new log tells its files from those of other logs. An existing log
+    /// keeps its own. By default a log in a real folder draws one, and a log on another disk has 0.
     #[must_use]
     pub const fn identity(self, identity: u64) -> Self {
         Self { identity: Some(identity), ..self }
     }
 
-    /// Opens a log although segments are damaged. Their lost records keep their offsets, and reading them is an error.
+    /// Opens a log although segments are damaged. Their lost records keep their offsets, and
+    /// reading them is an error.
     #[must_use]
     pub const fn accept_damage(self) -> Self {
         Self { accepts_damage: true, ..self }

@@ -19,16 +19,25 @@ impl<D: Disk> Log<D> {
     /// If the offset is out of range, the record is damaged, or the disk fails.
     pub fn read(&mut self, offset: u64) -> Result<Bytes, LogError> {
         // The copy does not keep the record's neighbours in memory.
-        let record = self.read_batch(offset, 1, 0)?.pop().map(|record| Bytes::copy_from_slice(&record.payload));
+        let record = self
+            .read_batch(offset, 1, 0)?
+            .pop()
+            .map(|record| Bytes::copy_from_slice(&record.payload));
         record.ok_or_else(|| self.out_of_range(offset))
     }
 
-    /// The records from an offset on: at most `records_max`, and at most `bytes_max` of payload unless the first one alone has
-    /// more. At [`Self::next`] the batch is empty. It ends before a record that cannot be read.
+    /// The records from an offset on: at most `records_max`, and at most `bytes_max` of payload
+    /// unless the first one alone has more. At [`Self::next`] the batch is empty. It ends before a
+    /// record that cannot be read.
     ///
     /// # Errors
     /// If the offset is out of range, the first record is damaged, or the disk fails.
-    pub fn read_batch(&mut self, from: u64, records_max: usize, bytes_max: u64) -> Result<Vec<Record>, LogError> {
+    pub fn read_batch(
+        &mut self,
+        from: u64,
+        records_max: usize,
+        bytes_max: u64,
+    ) -> Result<Vec<Record>, LogError> {
         let mut records = Vec::new();
         match self.read_on(from, &mut records, records_max, bytes_max) {
             Err(error) if records.is_empty() => Err(error),
@@ -46,9 +55,18 @@ impl<D: Disk> Log<D> {
     ) -> Result<(), LogError> {
         self.check_bound(from)?;
         let expected = (self.next() - from).min(records_max as u64);
-        let mean_bytes = self.payload_bytes() / (self.next() - self.lowest()).max(1) + FRAME_BYTES as u64;
-        let chunk_bytes = bytes_max.max(mean_bytes).min(expected.saturating_mul(mean_bytes)).saturating_add(4 * SECTOR_BYTES);
-        let mut reader = Reader { log: self, offset: from, chunk_bytes: chunk_bytes.min(CHUNK_BYTES), walk: None };
+        let mean_bytes =
+            self.payload_bytes() / (self.next() - self.lowest()).max(1) + FRAME_BYTES as u64;
+        let chunk_bytes = bytes_max
+            .max(mean_bytes)
+            .min(expected.saturating_mul(mean_bytes))
+            .saturating_add(4 * SECTOR_BYTES);
+        let mut reader = Reader {
+            log: self,
+            offset: from,
+            chunk_bytes: chunk_bytes.min(CHUNK_BYTES),
+            walk: None,
+        };
         let mut bytes = records.iter().map(|record| record.payload.len() as u64).sum::<u64>();
         while records.len() < records_max {
             let before = reader.place();
@@ -92,8 +110,8 @@ impl<D: Disk> Log<D> {
         }
     }
 
-    /// The lowest offset from which the records have at most so many bytes of payload, for [`Self::truncate`].
-    /// It depends on the records alone, so replicas agree on it.
+    /// The lowest offset from which the records have at most so many bytes of payload, for
+    /// [`Self::truncate`]. It depends on the records alone, so replicas agree on it.
     ///
     /// # Errors
     /// If a record shortly before that offset is damaged, or the disk fails.
@@ -102,14 +120,21 @@ impl<D: Disk> Log<D> {
             return Ok(self.lowest());
         }
         let payload = self.state.end().payload - bytes_max;
-        let segment = self.state.segments[self.state.segments.partition_point(|it| it.end.payload < payload)];
+        let segment =
+            self.state.segments[self.state.segments.partition_point(|it| it.end.payload < payload)];
         let found = self.pass_payload(segment, payload);
-        found.or_else(|error| self.point_by_lengths(segment, |at| at.payload >= payload).ok_or(error)).map(|at| at.offset)
+        found
+            .or_else(|error| {
+                self.point_by_lengths(segment, |at| at.payload >= payload).ok_or(error)
+            })
+            .map(|at| at.offset)
     }
 
     /// The first place with so many bytes of payload before it.
     fn pass_payload(&mut self, segment: Segment, payload: u64) -> Result<Point, LogError> {
-        let from = self.with_index(segment, |points| points[points.partition_point(|it| it.payload < payload).max(1) - 1])?;
+        let from = self.with_index(segment, |points| {
+            points[points.partition_point(|it| it.payload < payload).max(1) - 1]
+        })?;
         let mut walk = Walk::new(segment, from, SPACING_BYTES + SECTOR_BYTES);
         while walk.at.payload < payload {
             self.step(segment, &mut walk)?;
@@ -119,16 +144,30 @@ impl<D: Disk> Log<D> {
 
     /// The segment that holds a record.
     pub(super) fn segment_of(&self, offset: u64) -> Segment {
-        self.state.segments[self.state.segments.partition_point(|segment| segment.end.offset <= offset)]
+        self.state.segments
+            [self.state.segments.partition_point(|segment| segment.end.offset <= offset)]
     }
 
     /// A walk that stands before a record of this segment.
-    pub(super) fn seek(&mut self, segment: Segment, offset: u64, chunk_bytes: u64) -> Result<Walk, LogError> {
-        if let Some((_, at)) = self.cursor.filter(|(number, at)| (*number, at.offset) == (segment.number, offset)) {
+    pub(super) fn seek(
+        &mut self,
+        segment: Segment,
+        offset: u64,
+        chunk_bytes: u64,
+    ) -> Result<Walk, LogError> {
+        if let Some((_, at)) =
+            self.cursor.filter(|(number, at)| (*number, at.offset) == (segment.number, offset))
+        {
             return Ok(Walk::new(segment, at, chunk_bytes));
         }
-        let from = self.with_index(segment, |points| points[points.partition_point(|it| it.offset <= offset) - 1])?;
-        let mut walk = Walk::new(segment, from, chunk_bytes + if from.offset < offset { SPACING_BYTES } else { 0 });
+        let from = self.with_index(segment, |points| {
+            points[points.partition_point(|it| it.offset <= offset) - 1]
+        })?;
+        let mut walk = Walk::new(
+            segment,
+            from,
+            chunk_bytes + if from.offset < offset { SPACING_BYTES } else { 0 },
+        );
         while walk.at.offset < offset {
             self.step(segment, &mut walk)?;
         }
@@ -139,15 +178,24 @@ impl<D: Disk> Log<D> {
         if walk.step(&mut self.io)?.is_some() { Ok(()) } else { Err(self.damage(segment, walk.at)) }
     }
 
-    /// The error for a place where no whole record follows. Reads succeed again from the next point of the index.
+    /// The error for a place where no whole record follows. Reads succeed again from the next point
+    /// of the index.
     #[cold]
     pub(super) fn damage(&mut self, segment: Segment, at: Point) -> LogError {
-        let next = self.with_index(segment, |points| points.iter().map(|it| it.offset).find(|offset| *offset > at.offset));
-        let damage = next.and_then(|next| walk::diagnose(&mut self.io, segment, at, next.unwrap_or(segment.end.offset)));
+        let next = self.with_index(segment, |points| {
+            points.iter().map(|it| it.offset).find(|offset| *offset > at.offset)
+        });
+        let damage = next.and_then(|next| {
+            walk::diagnose(&mut self.io, segment, at, next.unwrap_or(segment.end.offset))
+        });
         damage.map_or_else(|error| error, LogError::Damaged)
     }
 
-    pub(super) fn with_index<R>(&mut self, segment: Segment, look: impl FnOnce(&[Point]) -> R) -> Result<R, LogError> {
+    pub(super) fn with_index<R>(
+        &mut self,
+        segment: Segment,
+        look: impl FnOnce(&[Point]) -> R,
+    ) -> Result<R, LogError> {
         if self.open_segment().is_some_and(|open| open.number == segment.number) {
             return Ok(look(&self.points));
         }
@@ -166,7 +214,8 @@ impl<D: Disk> Log<D> {
             return Err(damage.into());
         }
         let file = segment.index_file();
-        // The segment has all that an index says, so even an index that the disk cannot read is no loss.
+        // The segment has all that an index says, so even an index that the disk cannot read is no
+        // loss.
         let bytes = self.io.read(&file, 0, segment.end.position + SECTOR_BYTES).ok().flatten();
         if let Some(points) = bytes.and_then(|bytes| segment.indexed(&bytes)) {
             return Ok(points.into());
@@ -208,7 +257,8 @@ impl<D: Disk> Reader<'_, D> {
             self.walk = Some((segment, self.log.seek(segment, self.offset, self.chunk_bytes)?));
         }
         let Some((segment, walk)) = &mut self.walk else { return Ok(None) };
-        let record = walk.record(&mut self.log.io)?.ok_or_else(|| self.log.damage(*segment, walk.at))?;
+        let record =
+            walk.record(&mut self.log.io)?.ok_or_else(|| self.log.damage(*segment, walk.at))?;
         self.offset += 1;
         Ok(Some(record))
     }
@@ -219,6 +269,8 @@ impl<D: Disk> Iterator for Reader<'_, D> {
 
     #[inline]
     fn next(&mut self) -> Option<Self::Item> {
-        self.record().inspect_err(|_| (self.offset, self.walk) = (self.log.next(), None)).transpose()
+        self.record()
+            .inspect_err(|_| (self.offset, self.walk) = (self.log.next(), None))
+            .transpose()
     }
 }

@@ -1,7 +1,8 @@
-//! The list of segments, and its two files. Each change but an append takes effect when the new state is written.
+//! The list of segments, and its two files. Each change but an append takes effect when the new
+//! state is written.
 //!
-//! Both files are overwritten in place, one after the other. So one is always whole, a flipped bit in either loses nothing,
-//! and a full disk does not prevent a truncation.
+//! Both files are overwritten in place, one after the other. So one is always whole, a flipped bit
+//! in either loses nothing, and a full disk does not prevent a truncation.
 
 use bytes::{Buf as _, BufMut as _, Bytes};
 use squall_raft::process::FileName;
@@ -39,7 +40,10 @@ pub(super) struct State {
 impl State {
     /// The start of a segment that would follow all records.
     pub fn end(&self) -> Point {
-        let (offset, payload) = self.segments.last().map_or((self.lowest, self.dropped), |it| (it.end.offset, it.end.payload));
+        let (offset, payload) = self
+            .segments
+            .last()
+            .map_or((self.lowest, self.dropped), |it| (it.end.offset, it.end.payload));
         Point { offset, position: SECTOR_BYTES, payload }
     }
 
@@ -53,17 +57,31 @@ impl State {
         rest.extend_from_slice(&self.note);
         let flags = u64::from(self.is_open) | u64::from(self.is_removed) << 1;
         let count = self.segments.len() as u64;
-        format::seal(MAGIC, [turn, self.log, self.lowest, self.dropped, self.number, flags, self.noted, count], &rest)
+        format::seal(
+            MAGIC,
+            [turn, self.log, self.lowest, self.dropped, self.number, flags, self.noted, count],
+            &rest,
+        )
     }
 
     fn decode(bytes: &[u8]) -> Option<(u64, Self)> {
-        let ([turn, log, lowest, dropped, number, flags, noted, count], mut rest) = format::unseal(MAGIC, bytes)?;
+        let ([turn, log, lowest, dropped, number, flags, noted, count], mut rest) =
+            format::unseal(MAGIC, bytes)?;
         let segment = |_| {
-            Some(Segment { log, number: rest.try_get_u64_le().ok()?, start: Point::get(&mut rest)?, end: Point::get(&mut rest)? })
+            Some(Segment {
+                log,
+                number: rest.try_get_u64_le().ok()?,
+                start: Point::get(&mut rest)?,
+                end: Point::get(&mut rest)?,
+            })
         };
         let segments = (0..count).map(segment).collect::<Option<_>>()?;
-        let (is_open, is_removed, note) = (flags & 1 != 0, flags & 2 != 0, Bytes::copy_from_slice(rest));
-        Some((turn, Self { log, lowest, dropped, number, is_open, is_removed, segments, note, noted }))
+        let (is_open, is_removed, note) =
+            (flags & 1 != 0, flags & 2 != 0, Bytes::copy_from_slice(rest));
+        Some((
+            turn,
+            Self { log, lowest, dropped, number, is_open, is_removed, segments, note, noted },
+        ))
     }
 }
 
@@ -85,23 +103,37 @@ impl StateFiles {
         for file in NAMES.map(FileName::from) {
             let bytes = io.read(&file, 0, u32::MAX.into())?;
             format::check_version(&file, MAGIC, bytes.as_deref().unwrap_or_default())?;
-            found.push((file, bytes.as_ref().map(|bytes| bytes.len() as u64), bytes.and_then(|bytes| State::decode(&bytes))));
+            found.push((
+                file,
+                bytes.as_ref().map(|bytes| bytes.len() as u64),
+                bytes.and_then(|bytes| State::decode(&bytes)),
+            ));
         }
-        // The file that was written last may be in the page cache only, so it is written first again. So is a torn one.
-        found.sort_by_key(|(_, _, state)| std::cmp::Reverse(state.as_ref().map_or(u64::MAX, |(turn, _)| *turn)));
+        // The file that was written last may be in the page cache only, so it is written first
+        // again. So is a torn one.
+        found.sort_by_key(|(_, _, state)| {
+            std::cmp::Reverse(state.as_ref().map_or(u64::MAX, |(turn, _)| *turn))
+        });
         let mut states = found.iter().filter_map(|(_, _, state)| state.as_ref());
         let Some((turn, state)) = states.next() else {
             let damaged = found.iter().find(|(_, room, _)| room.is_some());
-            return damaged.map_or(Ok(None), |(file, ..)| Err(Damage::new(file, 0, 0..0, DamageKind::Flipped).into()));
+            return damaged.map_or(Ok(None), |(file, ..)| {
+                Err(Damage::new(file, 0, 0..0, DamageKind::Flipped).into())
+            });
         };
         if states.any(|(_, other)| other.log != state.log) {
             return Err(Damage::new(&NAMES.join(" or "), 0, 0..0, DamageKind::Foreign).into());
         }
-        let files = Self { files: [0, 1].map(|at| found[at].0.clone()), room: [0, 1].map(|at| found[at].1), turn: *turn };
+        let files = Self {
+            files: [0, 1].map(|at| found[at].0.clone()),
+            room: [0, 1].map(|at| found[at].1),
+            turn: *turn,
+        };
         Ok(Some((files, state.clone())))
     }
 
-    /// Makes the first file. It is whole before it has its name, so damage is never taken for an unfinished start.
+    /// Makes the first file. It is whole before it has its name, so damage is never taken for an
+    /// unfinished start.
     pub fn create<D: Disk>(io: &mut Io<D>, state: &State) -> Result<Self, LogError> {
         let (draft, [first, second]) = (FileName::from(DRAFT), NAMES.map(FileName::from));
         io.create(&draft)?;

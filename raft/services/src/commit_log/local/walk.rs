@@ -6,14 +6,17 @@ use bytes::{Buf as _, Bytes};
 use squall_raft::process::FileName;
 use squall_raft::server::files::Disk;
 
-use super::format::{self, FRAME_BYTES, MARK_BYTES, Point, Record, SECTOR_BYTES, Segment, next_sector, to_usize};
+use super::format::{
+    self, FRAME_BYTES, MARK_BYTES, Point, Record, SECTOR_BYTES, Segment, next_sector, to_usize,
+};
 use super::io::Io;
 use super::{Damage, DamageKind, LogError};
 
 /// An index has a point after so many bytes of its segment. A read passes over at most as many.
 pub(super) const SPACING_BYTES: u64 = 32 << 10;
 
-/// The length of one read of many records. They are checked while they are still in the processor's cache.
+/// The length of one read of many records. They are checked while they are still in the processor's
+/// cache.
 pub(super) const CHUNK_BYTES: u64 = 256 << 10;
 
 pub(super) struct Walk {
@@ -59,9 +62,16 @@ impl Walk {
 
     /// The bytes from a position on: at least `len`, if the segment has them.
     #[inline]
-    fn bytes<D: Disk>(&mut self, io: &mut Io<D>, position: u64, len: usize) -> Result<&[u8], LogError> {
+    fn bytes<D: Disk>(
+        &mut self,
+        io: &mut Io<D>,
+        position: u64,
+        len: usize,
+    ) -> Result<&[u8], LogError> {
         let left = self.segment.end.position.saturating_sub(position);
-        if position < self.buffered || position + left.min(len as u64) > self.buffered + self.buffer.len() as u64 {
+        if position < self.buffered
+            || position + left.min(len as u64) > self.buffered + self.buffer.len() as u64
+        {
             self.fill(io, position, left.min(self.chunk_bytes.max(len as u64)))?;
         }
         Ok(self.buffer.get(to_usize(position - self.buffered)..).unwrap_or_default())
@@ -71,20 +81,28 @@ impl Walk {
     fn fill<D: Disk>(&mut self, io: &mut Io<D>, position: u64, len: u64) -> Result<(), LogError> {
         // The allocator can hand out the same memory again.
         self.buffer = Bytes::new();
-        (self.buffer, self.buffered) = (io.read(&self.file, position, len)?.unwrap_or_default(), position);
+        (self.buffer, self.buffered) =
+            (io.read(&self.file, position, len)?.unwrap_or_default(), position);
         Ok(())
     }
 
-    /// Passes the next record, and returns the length of its tag and the place of its payload in the buffer.
-    /// Returns `None` if no whole record follows.
+    /// Passes the next record, and returns the length of its tag and the place of its payload in
+    /// the buffer. Returns `None` if no whole record follows.
     #[inline]
-    pub fn step<D: Disk>(&mut self, io: &mut Io<D>) -> Result<Option<(usize, Range<usize>)>, LogError> {
+    pub fn step<D: Disk>(
+        &mut self,
+        io: &mut Io<D>,
+    ) -> Result<Option<(usize, Range<usize>)>, LogError> {
         let (segment, Point { offset, mut position, payload }) = (self.segment, self.at);
         let sector = next_sector(position);
         let padding = to_usize(sector - position);
         let bytes = self.bytes(io, position, padding + MARK_BYTES + FRAME_BYTES)?;
-        let is_marked = bytes.get(padding..).and_then(|it| segment.marked(it, sector)).is_some_and(|mark| mark.offset == offset);
-        let lengths = format::lengths(if is_marked { &bytes[padding + MARK_BYTES..] } else { bytes });
+        let is_marked = bytes
+            .get(padding..)
+            .and_then(|it| segment.marked(it, sector))
+            .is_some_and(|mark| mark.offset == offset);
+        let lengths =
+            format::lengths(if is_marked { &bytes[padding + MARK_BYTES..] } else { bytes });
         if is_marked {
             (self.durable, position) = (self.at, sector + MARK_BYTES as u64);
         }
@@ -117,7 +135,9 @@ impl Walk {
     /// The first mark after the present record.
     fn next_mark<D: Disk>(&mut self, io: &mut Io<D>) -> Result<Option<Point>, LogError> {
         let (segment, offset) = (self.segment, self.at.offset);
-        for position in (next_sector(self.at.position)..segment.end.position).step_by(to_usize(SECTOR_BYTES)) {
+        for position in
+            (next_sector(self.at.position)..segment.end.position).step_by(to_usize(SECTOR_BYTES))
+        {
             let bytes = self.bytes(io, position, MARK_BYTES)?;
             let mark = segment.marked(bytes, position).filter(|mark| mark.offset > offset);
             if mark.is_some() || bytes.is_empty() {
@@ -130,13 +150,21 @@ impl Walk {
 
 /// Reads a whole segment. After damage it continues at the next mark.
 pub(super) fn scan<D: Disk>(io: &mut Io<D>, segment: Segment) -> Result<Scan, LogError> {
-    let (mut walk, mut points, mut damage) = (Walk::new(segment, segment.start, CHUNK_BYTES), vec![segment.start], Vec::new());
+    let (mut walk, mut points, mut damage) =
+        (Walk::new(segment, segment.start, CHUNK_BYTES), vec![segment.start], Vec::new());
     loop {
         while walk.step(io)?.is_some() {
             add_point(&mut points, walk.at);
         }
-        let Some(mark) = walk.next_mark(io)? else { return Ok(Scan { points, end: walk.at, durable: walk.durable, damage }) };
-        damage.push(Damage::new(&walk.file, walk.at.position, walk.at.offset..mark.offset, DamageKind::Flipped));
+        let Some(mark) = walk.next_mark(io)? else {
+            return Ok(Scan { points, end: walk.at, durable: walk.durable, damage });
+        };
+        damage.push(Damage::new(
+            &walk.file,
+            walk.at.position,
+            walk.at.offset..mark.offset,
+            DamageKind::Flipped,
+        ));
         points.push(mark);
         walk.at = mark;
     }
@@ -151,7 +179,10 @@ pub(super) fn add_point(points: &mut Vec<Point>, point: Point) {
 }
 
 /// Checks that a file is there and has the header of this segment.
-pub(super) fn check_header<D: Disk>(io: &mut Io<D>, segment: Segment) -> Result<Option<Damage>, LogError> {
+pub(super) fn check_header<D: Disk>(
+    io: &mut Io<D>,
+    segment: Segment,
+) -> Result<Option<Damage>, LogError> {
     let header = io.read(&segment.file(), 0, SECTOR_BYTES)?;
     let kind = match header.as_ref().map(|header| format::owner(header)) {
         None => DamageKind::Missing,
@@ -164,7 +195,12 @@ pub(super) fn check_header<D: Disk>(io: &mut Io<D>, segment: Segment) -> Result<
 }
 
 /// Names the reason why no whole record follows `at`. The records before `until` are out of reach.
-pub(super) fn diagnose<D: Disk>(io: &mut Io<D>, segment: Segment, at: Point, until: u64) -> Result<Damage, LogError> {
+pub(super) fn diagnose<D: Disk>(
+    io: &mut Io<D>,
+    segment: Segment,
+    at: Point,
+    until: u64,
+) -> Result<Damage, LogError> {
     if let Some(damage) = check_header(io, segment)? {
         return Ok(damage);
     }
@@ -173,7 +209,12 @@ pub(super) fn diagnose<D: Disk>(io: &mut Io<D>, segment: Segment, at: Point, unt
     if len < expected_bytes {
         let cut = scan(io, segment)?.end.offset;
         if cut <= at.offset {
-            return Ok(Damage::new(&file, len, cut..segment.end.offset, DamageKind::Cut { expected_bytes }));
+            return Ok(Damage::new(
+                &file,
+                len,
+                cut..segment.end.offset,
+                DamageKind::Cut { expected_bytes },
+            ));
         }
     }
     Ok(Damage::new(&file, at.position, at.offset..until, DamageKind::Flipped))

@@ -29,21 +29,30 @@ pub struct ReplicatorBuilder {
 }
 
 impl Replicator {
-    /// The settings of a server that keeps a [local log](Log) in this folder. The folder keeps the name, and refuses another one.
+    /// The settings of a server that keeps a [local log](Log) in this folder. The folder keeps the
+    /// name, and refuses another one.
     pub fn builder(folder: impl Into<PathBuf>, name: impl Into<String>) -> ReplicatorBuilder {
         let (folder, name) = (folder.into(), name.into());
-        ReplicatorBuilder { folder, name, listen: None, options: LogOptions::new(), network: None, disk: None }
+        ReplicatorBuilder {
+            folder,
+            name,
+            listen: None,
+            options: LogOptions::new(),
+            network: None,
+            disk: None,
+        }
     }
 }
 
 impl ReplicatorBuilder {
-    /// The host and port at which others can follow this server. By default nobody can. A host other than loopback needs
-    /// [`Self::network`] or [`Self::trust_the_network`].
+    /// The host and port at which others can follow this server. By default nobody can. A host
+    /// other than loopback needs [`Self::network`] or [`Self::trust_the_network`].
     pub fn listen(self, address: impl Into<String>) -> Self {
         Self { listen: Some(address.into()), ..self }
     }
 
-    /// Uses another network than plain TCP, such as TLS. Everybody whom it admits can read all records.
+    /// Uses another network than plain TCP, such as TLS. Everybody whom it admits can read all
+    /// records.
     pub fn network(self, network: impl Network) -> Self {
         Self { network: Some(Arc::new(network)), ..self }
     }
@@ -64,7 +73,8 @@ impl ReplicatorBuilder {
         Self { disk: Some(Box::new(disk)), ..self }
     }
 
-    /// Starts the replicator on the present tokio runtime. It keeps following the servers that it followed before.
+    /// Starts the replicator on the present tokio runtime. It keeps following the servers that it
+    /// followed before.
     ///
     /// # Errors
     /// If a setting is wrong, the address is in use, or the log cannot be opened.
@@ -75,12 +85,15 @@ impl ReplicatorBuilder {
     #[inline(never)]
     fn open(mut self) -> Boxed<'static, Result<Replicator, ReplicatorError>> {
         let is_loopback_only = self.network.is_none();
-        let env = Standard::new(Native::without_disk(), self.network.take().unwrap_or_else(|| Arc::new(Tcp::default())));
+        let env = Standard::new(
+            Native::without_disk(),
+            self.network.take().unwrap_or_else(|| Arc::new(Tcp::default())),
+        );
         self.open_in(env, is_loopback_only)
     }
 
-    /// Like [`Self::start`], in another environment, such as a simulator's. Its network takes the place of this builder's, and is
-    /// trusted.
+    /// Like [`Self::start`], in another environment, such as a simulator's. Its network takes the
+    /// place of this builder's, and is trusted.
     ///
     /// # Errors
     /// As [`Self::start`].
@@ -88,26 +101,32 @@ impl ReplicatorBuilder {
         self.open_in(env, false).await
     }
 
-    fn open_in<E: Env>(self, env: E, is_loopback_only: bool) -> Boxed<'static, Result<Replicator<E>, ReplicatorError>> {
+    fn open_in<E: Env>(
+        self,
+        env: E,
+        is_loopback_only: bool,
+    ) -> Boxed<'static, Result<Replicator<E>, ReplicatorError>> {
         Box::pin(async move {
             let Self { folder, name, listen, mut options, disk, .. } = self;
             check_name(&name)?;
             let listener = match listen {
-                Some(at) => Some(
-                    env.listen(&at).await.map_err(|why| ReplicatorError::Settings(format!("cannot listen at {at:?}: {why}")))?,
-                ),
+                Some(at) => Some(env.listen(&at).await.map_err(|why| {
+                    ReplicatorError::Settings(format!("cannot listen at {at:?}: {why}"))
+                })?),
                 None => None,
             };
             let address = listener.as_ref().map(|listener| listener.address());
             let bound = address.as_ref().and_then(|address| address.parse::<SocketAddr>().ok());
-            if let Some(bound) = bound.filter(|bound| is_loopback_only && !bound.ip().is_loopback()) {
+            if let Some(bound) = bound.filter(|bound| is_loopback_only && !bound.ip().is_loopback())
+            {
                 return Err(ReplicatorError::Settings(format!(
-                    "listen: found {bound}, where anybody could read the records; expected a loopback address, a `network` with TLS, \
-                     or `trust_the_network`"
+                    "listen: found {bound}, where anybody could read the records; expected a \
+                     loopback address, a `network` with TLS, or `trust_the_network`"
                 )));
             }
 
-            let (own_name, origin, (sender, opened)) = (name.clone(), env.entropy(), oneshot::channel());
+            let (own_name, origin, (sender, opened)) =
+                (name.clone(), env.entropy(), oneshot::channel());
             let identity = env.entropy();
             let open = move || {
                 let disk = match disk {
@@ -120,8 +139,15 @@ impl ReplicatorBuilder {
             env.work(0..0, move || drop(sender.send(open())));
             let ledger = opened.await.or(Err(ReplicatorError::Closed))??;
 
-            let (sources, durable) = (ledger.sources().clone(), watch::Sender::new(Some(ledger.log.durable())));
-            let shared = Arc::new(Shared { env, name, ledger: Mutex::new(Some(ledger)), durable, following: Mutex::default() });
+            let (sources, durable) =
+                (ledger.sources().clone(), watch::Sender::new(Some(ledger.log.durable())));
+            let shared = Arc::new(Shared {
+                env,
+                name,
+                ledger: Mutex::new(Some(ledger)),
+                durable,
+                following: Mutex::default(),
+            });
             sources.iter().for_each(|(name, source)| shared.begin_following(name, &source.address));
             let listening = watch::Sender::new(());
             if let Some(listener) = listener {

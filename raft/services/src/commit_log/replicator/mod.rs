@@ -27,10 +27,11 @@ use crate::lock;
 
 const NAME_BYTES_MAX: usize = 255;
 
-/// A named server with a local log. It copies each record of the servers that it follows exactly once, and others can follow it.
+/// A named server with a local log. It copies each record of the servers that it follows exactly
+/// once, and others can follow it.
 ///
-/// Clones are cheap. It is closed in the background when the last one is dropped. A call whose future is dropped may still take
-/// effect.
+/// Clones are cheap. It is closed in the background when the last one is dropped. A call whose
+/// future is dropped may still take effect.
 #[derive(Clone)]
 pub struct Replicator<E: Env = Standard>(Arc<Owner<E>>);
 
@@ -57,7 +58,8 @@ pub struct Source {
     pub address: String,
     /// The offset in its log that is asked for next.
     pub offset: u64,
-    /// The number of its records from there on, at its last answer; `None` while it does not answer.
+    /// The number of its records from there on, at its last answer; `None` while it does not
+    /// answer.
     pub lag: Option<u64>,
     /// The number of records that it has removed before they were asked for.
     pub missed: u64,
@@ -95,23 +97,31 @@ impl<E: Env> Replicator<E> {
         self.0.address.as_deref()
     }
 
-    /// Follows a server from now on, also after a restart. It need not run yet. A known name gets the new address.
+    /// Follows a server from now on, also after a restart. It need not run yet. A known name gets
+    /// the new address.
     pub async fn join(&self, name: &str, address: &str) -> Result<(), ReplicatorError> {
         check_name(name)?;
-        let (shared, name, address) = (Arc::clone(&self.0.shared), name.to_owned(), address.to_owned());
+        let (shared, name, address) =
+            (Arc::clone(&self.0.shared), name.to_owned(), address.to_owned());
         if name == shared.name {
             return Err(ReplicatorError::Settings(format!(
                 "found this server's own name {name:?}, expected that of another one"
             )));
         }
-        if address.contains(['/', ',', ' ']) || address.rsplit_once(':').is_none_or(|(_, port)| port.parse::<u16>().is_err()) {
+        if address.contains(['/', ',', ' '])
+            || address.rsplit_once(':').is_none_or(|(_, port)| port.parse::<u16>().is_err())
+        {
             return Err(ReplicatorError::Settings(format!(
                 "found {address:?}, expected a host and a port such as 10.0.0.4:7000"
             )));
         }
         self.0
             .shared
-            .with(move |ledger| ledger.follow(&name, Some(&address)).map(|()| shared.begin_following(&name, &address)))
+            .with(move |ledger| {
+                ledger
+                    .follow(&name, Some(&address))
+                    .map(|()| shared.begin_following(&name, &address))
+            })
             .await
     }
 
@@ -120,17 +130,36 @@ impl<E: Env> Replicator<E> {
         let (shared, name) = (Arc::clone(&self.0.shared), name.to_owned());
         self.0
             .shared
-            .with(move |ledger| ledger.follow(&name, None).map(|()| lock(&shared.following).remove(&name).is_some()))
+            .with(move |ledger| {
+                ledger.follow(&name, None).map(|()| lock(&shared.following).remove(&name).is_some())
+            })
             .await
     }
 
     /// The servers that are followed, in the order of their names.
     pub async fn sources(&self) -> Result<Vec<Source>, ReplicatorError> {
         let source = |(name, Followed { address, cursor, missed, .. })| {
-            let lag = lock(&self.0.shared.following).get(&name).and_then(|following| following.lag.clone()).transpose();
-            Source { name, address, offset: cursor.offset, missed, lag: lag.clone().ok().flatten(), trouble: lag.err() }
+            let lag = lock(&self.0.shared.following)
+                .get(&name)
+                .and_then(|following| following.lag.clone())
+                .transpose();
+            Source {
+                name,
+                address,
+                offset: cursor.offset,
+                missed,
+                lag: lag.clone().ok().flatten(),
+                trouble: lag.err(),
+            }
         };
-        Ok(self.0.shared.with(|ledger| Ok(ledger.sources().clone())).await?.into_iter().map(source).collect())
+        Ok(self
+            .0
+            .shared
+            .with(|ledger| Ok(ledger.sources().clone()))
+            .await?
+            .into_iter()
+            .map(source)
+            .collect())
     }
 
     /// Stops all copying. The folder and the address are free afterwards. It may be called again.
@@ -141,7 +170,8 @@ impl<E: Env> Replicator<E> {
     }
 }
 
-/// Records. The offsets are those of this server's log. Each call fails as that of [`Log`](super::Log).
+/// Records. The offsets are those of this server's log. Each call fails as that of
+/// [`Log`](super::Log).
 impl<E: Env> Replicator<E> {
     /// Appends a record, and returns its offset. It is durable at this server then.
     pub async fn append(&self, record: impl AsRef<[u8]>) -> Result<u64, ReplicatorError> {
@@ -149,8 +179,12 @@ impl<E: Env> Replicator<E> {
     }
 
     /// Appends records, and returns their offsets. They are durable at this server then.
-    pub async fn append_batch(&self, records: &[impl AsRef<[u8]>]) -> Result<Range<u64>, ReplicatorError> {
-        let records = records.iter().map(|record| Bytes::copy_from_slice(record.as_ref())).collect();
+    pub async fn append_batch(
+        &self,
+        records: &[impl AsRef<[u8]>],
+    ) -> Result<Range<u64>, ReplicatorError> {
+        let records =
+            records.iter().map(|record| Bytes::copy_from_slice(record.as_ref())).collect();
         self.0.shared.with(|ledger| ledger.append(records)).await
     }
 
@@ -159,7 +193,8 @@ impl<E: Env> Replicator<E> {
         self.0.shared.with(move |ledger| ledger.log.read(offset)).await
     }
 
-    /// The next records from an offset on, up to about 1 MiB. At the end of the log it waits for a record, without a time limit.
+    /// The next records from an offset on, up to about 1 MiB. At the end of the log it waits for a
+    /// record, without a time limit.
     pub async fn next_batch(&self, from: u64) -> Result<Vec<Record>, ReplicatorError> {
         loop {
             let records = self.0.shared.with(move |ledger| ledger.read(from)).await?;
@@ -183,13 +218,18 @@ impl<E: Env> Replicator<E> {
 
 impl<E: Env> fmt::Debug for Replicator<E> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Replicator").field("name", &self.0.shared.name).field("address", &self.0.address).finish_non_exhaustive()
+        f.debug_struct("Replicator")
+            .field("name", &self.0.shared.name)
+            .field("address", &self.0.address)
+            .finish_non_exhaustive()
     }
 }
 
 fn check_name(name: &str) -> Result<(), ReplicatorError> {
     match name.len() {
         1..=NAME_BYTES_MAX => Ok(()),
-        bytes => Err(ReplicatorError::Settings(format!("found a name of {bytes} bytes, expected 1 to {NAME_BYTES_MAX}"))),
+        bytes => Err(ReplicatorError::Settings(format!(
+            "found a name of {bytes} bytes, expected 1 to {NAME_BYTES_MAX}"
+        ))),
     }
 }

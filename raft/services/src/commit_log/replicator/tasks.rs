@@ -1,4 +1,5 @@
-//! The tasks of a replicator: one for each server that it follows, one that listens, and one for each follower.
+//! The tasks of a replicator: one for each server that it follows, one that listens, and one for
+//! each follower.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -29,7 +30,8 @@ const PULL_BYTES_MAX: u64 = 1_024;
 pub(super) struct Shared<E: Env> {
     pub env: E,
     pub name: String,
-    /// Only the environment's thread for work takes this lock. `None` once the replicator is closed.
+    /// Only the environment's thread for work takes this lock. `None` once the replicator is
+    /// closed.
     pub ledger: Mutex<Option<Ledger>>,
     /// The end of the durable records. `None` once the replicator is closed.
     pub durable: watch::Sender<Option<u64>>,
@@ -50,8 +52,12 @@ impl<E: Env> Drop for Following<E> {
 }
 
 impl<E: Env> Shared<E> {
-    /// Has the thread for work use the ledger, after all earlier work. The work is done even if the future is dropped.
-    pub fn with<T, F>(self: &Arc<Self>, work: F) -> impl Future<Output = Result<T, ReplicatorError>> + use<T, F, E>
+    /// Has the thread for work use the ledger, after all earlier work. The work is done even if the
+    /// future is dropped.
+    pub fn with<T, F>(
+        self: &Arc<Self>,
+        work: F,
+    ) -> impl Future<Output = Result<T, ReplicatorError>> + use<T, F, E>
     where
         T: Send + 'static,
         F: FnOnce(&mut Ledger) -> Result<T, LogError> + Send + 'static,
@@ -64,7 +70,10 @@ impl<E: Env> Shared<E> {
         self.queue(|ledger| Some(ledger.take().map_or(Ok(()), |mut ledger| ledger.write_note())))
     }
 
-    fn queue<T, F>(self: &Arc<Self>, work: F) -> impl Future<Output = Result<T, ReplicatorError>> + use<T, F, E>
+    fn queue<T, F>(
+        self: &Arc<Self>,
+        work: F,
+    ) -> impl Future<Output = Result<T, ReplicatorError>> + use<T, F, E>
     where
         T: Send + 'static,
         F: FnOnce(&mut Option<Ledger>) -> Option<Result<T, LogError>> + Send + 'static,
@@ -109,7 +118,9 @@ impl<E: Env> Shared<E> {
         loop {
             let Err(trouble) = self.copy(&name, &address, &mut backoff).await;
             if self.note(&name, Err(trouble.clone())) {
-                tracing::warn!(target: "squall", "cannot copy from the server {name:?} at {address}: {trouble}");
+                tracing::warn!(
+                    target: "squall", "cannot copy from the server {name:?} at {address}: {trouble}"
+                );
             }
             self.env.sleep_until(self.env.now().plus_ns(backoff.next_delay_ns())).await;
         }
@@ -117,20 +128,37 @@ impl<E: Env> Shared<E> {
 
     /// Returns whether the lag is news.
     fn note(&self, name: &str, lag: Result<u64, String>) -> bool {
-        lock(&self.following).get_mut(name).is_some_and(|following| following.lag.replace(lag.clone()) != Some(lag))
+        lock(&self.following)
+            .get_mut(name)
+            .is_some_and(|following| following.lag.replace(lag.clone()) != Some(lag))
     }
 
     /// Copies over one connection, until there is trouble.
-    async fn copy(self: &Arc<Self>, name: &str, address: &str, backoff: &mut Backoff) -> Result<Infallible, String> {
+    async fn copy(
+        self: &Arc<Self>,
+        name: &str,
+        address: &str,
+        backoff: &mut Backoff,
+    ) -> Result<Infallible, String> {
         let (env, mut connection, source) = (&self.env, self.dial(address).await?, name.to_owned());
-        let known = self.with(move |it| Ok((it.sources().get(&source).cloned(), it.log.options().record_limit())));
+        let known = self.with(move |it| {
+            Ok((it.sources().get(&source).cloned(), it.log.options().record_limit()))
+        });
         let (source, record_limit) = known.await.map_err(|error| error.to_string())?;
         let mut cursor = source.unwrap_or_default().cursor;
         loop {
             send(env, &mut connection, &Pull { name: name.to_owned(), cursor }).await?;
-            let batch = receive::<Result<Batch, String>, E>(env, &mut connection, record_limit + 2 * BATCH_BYTES).await??;
+            let batch = receive::<Result<Batch, String>, E>(
+                env,
+                &mut connection,
+                record_limit + 2 * BATCH_BYTES,
+            )
+            .await??;
             let (source, end) = (name.to_owned(), batch.end);
-            cursor = self.with(move |ledger| ledger.copy(&source, cursor, &batch)).await.map_err(|error| error.to_string())?;
+            cursor = self
+                .with(move |ledger| ledger.copy(&source, cursor, &batch))
+                .await
+                .map_err(|error| error.to_string())?;
             self.note(name, Ok(end.saturating_sub(cursor.offset)));
             backoff.reset();
         }
@@ -147,13 +175,16 @@ impl<E: Env> Shared<E> {
         Err(trouble)
     }
 
-    /// The fields of a tuple are dropped in their order. So the address is free when the receiver is gone.
+    /// The fields of a tuple are dropped in their order. So the address is free when the receiver
+    /// is gone.
     pub async fn listen(self: Arc<Self>, mut listener: (E::Listener, watch::Receiver<()>)) {
         let places = Arc::new(Semaphore::new(FOLLOWERS_MAX));
         while let Ok(place) = Arc::clone(&places).acquire_owned().await {
             let shared = Arc::clone(&self);
             match listener.0.accept().await {
-                Ok(accepted) => drop(self.spawn(async move { (shared.serve(accepted).await, place) })),
+                Ok(accepted) => {
+                    drop(self.spawn(async move { (shared.serve(accepted).await, place) }))
+                }
                 // The process may have too many open files.
                 Err(_) => self.env.sleep_until(self.env.now().plus_ns(REDIAL_NS.0)).await,
             }
@@ -175,7 +206,9 @@ impl<E: Env> Shared<E> {
                 }
             }
             let batch = if name == self.name {
-                self.with(move |ledger| ledger.serve(cursor)).await.map_err(|error| format!("at that server: {error}"))
+                self.with(move |ledger| ledger.serve(cursor))
+                    .await
+                    .map_err(|error| format!("at that server: {error}"))
             } else {
                 Err(format!("found the server {:?}, expected {name:?}", self.name))
             };

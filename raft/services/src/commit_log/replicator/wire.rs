@@ -1,6 +1,8 @@
-//! The messages between replicators. Each is a block with a version and a checksum, around a value in CBOR.
+//! The messages between replicators. Each is a block with a version and a checksum, around a value
+//! in CBOR.
 //!
-//! A follower sends a [`Pull`], and the source answers with a batch or with the reason why there is none.
+//! A follower sends a [`Pull`], and the source answers with a batch or with the reason why there is
+//! none.
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -28,18 +30,27 @@ pub(super) struct Pull {
 }
 
 /// Waits for one step of a connection.
-pub(super) async fn in_time<T>(env: &impl Env, step: impl Future<Output = std::io::Result<T>>) -> Result<T, String> {
+pub(super) async fn in_time<T>(
+    env: &impl Env,
+    step: impl Future<Output = std::io::Result<T>>,
+) -> Result<T, String> {
     tokio::select! {
         biased;
         done = step => done.map_err(|error| match error.kind() {
-            std::io::ErrorKind::UnexpectedEof => "found a closed connection, expected a replicator's message".to_owned(),
+            std::io::ErrorKind::UnexpectedEof =>
+                "found a closed connection, expected a replicator's message".to_owned(),
             _ => error.to_string(),
         }),
-        () = env.sleep_until(env.now().plus_ns(TIMEOUT_NS)) => Err("found no answer in time".to_owned()),
+        () = env.sleep_until(env.now().plus_ns(TIMEOUT_NS)) =>
+            Err("found no answer in time".to_owned()),
     }
 }
 
-pub(super) async fn send<E: Env>(env: &E, connection: &mut E::Stream, message: &(impl Serialize + Sync)) -> Result<(), String> {
+pub(super) async fn send<E: Env>(
+    env: &E,
+    connection: &mut E::Stream,
+    message: &(impl Serialize + Sync),
+) -> Result<(), String> {
     for step in seal(MAGIC, [], &encode(message, Vec::new())).chunks(STEP_BYTES) {
         in_time(env, connection.write_all(step)).await?;
     }
@@ -59,7 +70,9 @@ pub(super) async fn receive<T: DeserializeOwned, E: Env>(
     let [.., a, b, c, d] = head;
     let (mut block, len) = (head.to_vec(), u32::from_le_bytes([a, b, c, d]) as usize);
     if len as u64 > bytes_max {
-        return Err(format!("found a message of {len} bytes, expected at most {bytes_max}; see `record_bytes_max`"));
+        return Err(format!(
+            "found a message of {len} bytes, expected at most {bytes_max}; see `record_bytes_max`"
+        ));
     }
     for begin in (HEAD_BYTES..len).step_by(STEP_BYTES) {
         block.resize(len.min(begin + STEP_BYTES), 0);

@@ -41,7 +41,8 @@ pub(super) enum Expects {
 pub(super) struct Claim {
     pub index: &'static str,
     pub value: String,
-    /// The key of its entry. It is the prefix of the entries from the time when the index was not unique.
+    /// The key of its entry. It is the prefix of the entries from the time when the index was not
+    /// unique.
     pub key: Bytes,
 }
 
@@ -63,19 +64,30 @@ impl Action {
     pub fn writing<T: Object>(object: &T, expects: Expects) -> Result<Self, Error> {
         let action = Self::removing::<T>(&object.id(), expects).with_entries(object);
         // An object that its own type cannot read would fail each `list`.
-        Ok(Self { object: Some(encode_checked(object).map_err(|why| action.misfit(why))?), ..action })
+        Ok(Self {
+            object: Some(encode_checked(object).map_err(|why| action.misfit(why))?),
+            ..action
+        })
     }
 
-    /// Gives an object the entries of its type, if it has others. Its bytes stay, and so do the entries of a newer type's indexes.
+    /// Gives an object the entries of its type, if it has others. Its bytes stay, and so do the
+    /// entries of a newer type's indexes.
     pub fn indexing<T: Object>(item: &Item) -> Result<Option<Self>, Error> {
-        let action = Self::removing::<T>(&id_of(T::TABLE, &item.key), Expects::Version(item.modified));
+        let action =
+            Self::removing::<T>(&id_of(T::TABLE, &item.key), Expects::Version(item.modified));
         let mut action = action.with_entries(&versioned::<T>(item)?.object);
         let (mut list, object) = split(&item.value).map_err(|why| action.misfit(why))?;
-        let is_own = |key: &Bytes| T::INDEXES.iter().any(|index| key.starts_with(&index_prefix(T::TABLE, index.name)));
+        let is_own = |key: &Bytes| {
+            T::INDEXES.iter().any(|index| key.starts_with(&index_prefix(T::TABLE, index.name)))
+        };
         action.list.extend(list.iter().filter(|key| !is_own(key)).cloned());
         action.list.sort();
         list.sort();
-        Ok((action.list != list).then(|| Self { object: Some(object.to_vec()), with_unknown: |_, _| None, ..action }))
+        Ok((action.list != list).then(|| Self {
+            object: Some(object.to_vec()),
+            with_unknown: |_, _| None,
+            ..action
+        }))
     }
 
     fn with_entries<T: Object>(mut self, object: &T) -> Self {
@@ -83,9 +95,18 @@ impl Action {
             let values = (index.values)(object);
             self.list.extend(values.is_empty().then(|| index_prefix(T::TABLE, index.name)));
             for value in values {
-                let key = entry_key(T::TABLE, index.name, &value, if index.is_unique { "" } else { &self.id });
+                let key = entry_key(
+                    T::TABLE,
+                    index.name,
+                    &value,
+                    if index.is_unique { "" } else { &self.id },
+                );
                 self.list.push(key.clone());
-                self.claims.extend(index.is_unique.then_some(Claim { index: index.name, value, key }));
+                self.claims.extend(index.is_unique.then_some(Claim {
+                    index: index.name,
+                    value,
+                    key,
+                }));
             }
         }
         self
@@ -104,13 +125,20 @@ impl Action {
             (_, Some(item)) => split(&item.value).map_err(|why| self.misfit(why))?,
         };
         let Some(object) = &self.object else { return Ok((list, Op::Delete(Keys::One(key)))) };
-        let merged = (self.with_unknown)(stored, object).filter(|_| !mutant!(UpdateDropsUnknownFields));
-        let value = join(&self.list, merged.as_ref().unwrap_or(object)).map_err(|why| self.misfit(why))?;
+        let merged =
+            (self.with_unknown)(stored, object).filter(|_| !mutant!(UpdateDropsUnknownFields));
+        let value =
+            join(&self.list, merged.as_ref().unwrap_or(object)).map_err(|why| self.misfit(why))?;
         Ok((list, Op::Put { key, value, lease: None }))
     }
 
     pub fn taken(&self, Claim { index, value, .. }: &Claim, by: String) -> Error {
-        Error::Taken { table: self.table.to_owned(), index: (*index).to_owned(), value: value.clone(), by }
+        Error::Taken {
+            table: self.table.to_owned(),
+            index: (*index).to_owned(),
+            value: value.clone(),
+            by,
+        }
     }
 
     fn misfit(&self, why: String) -> Error {

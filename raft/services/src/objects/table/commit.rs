@@ -1,7 +1,8 @@
 //! Several changes of objects as one revision.
 //!
-//! The client reads the objects and the unique entries that a commit concerns, and checks them. Its transaction then holds only
-//! if none of them has changed since. Otherwise the client reads again, which mostly finds the error.
+//! The client reads the objects and the unique entries that a commit concerns, and checks them. Its
+//! transaction then holds only if none of them has changed since. Otherwise the client reads again,
+//! which mostly finds the error.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -55,7 +56,8 @@ impl Commit {
         self.with(Ok(Action::removing::<T>(id, Expects::Version(version))))
     }
 
-    /// Adds a condition, such as that a lock is still held. The commit fails with [`Error::Unmet`] unless all of them hold.
+    /// Adds a condition, such as that a lock is still held. The commit fails with [`Error::Unmet`]
+    /// unless all of them hold.
     pub fn when(mut self, condition: Condition) -> Self {
         self.when.push(condition);
         self
@@ -69,9 +71,11 @@ impl Commit {
 
 /// Tables.
 impl<E: Env> Store<E> {
-    /// Carries out changes of objects as one revision, and returns it. It is the new version of each object.
+    /// Carries out changes of objects as one revision, and returns it. It is the new version of
+    /// each object.
     pub async fn commit(&self, Commit { actions, when }: Commit) -> Result<Revision, Error> {
-        let (actions, mut keys) = (actions.into_iter().collect::<Result<Vec<_>, _>>()?, BTreeSet::new());
+        let (actions, mut keys) =
+            (actions.into_iter().collect::<Result<Vec<_>, _>>()?, BTreeSet::new());
         if let Some(twice) = actions.iter().find(|action| !keys.insert(action.key.clone())) {
             return Err(Error::DuplicateKey { key: twice.key.clone() });
         }
@@ -113,8 +117,11 @@ impl Write {
                 Err(error @ Error::Cluster(_)) => return Err(error),
                 Err(error) => Err(error),
             };
-            // A former holder of a lock must hear of that, and not of the objects that its successor has changed.
-            if !self.when.is_empty() && !store.txn(Txn { when: self.when.clone(), ..Txn::new() }).await?.succeeded {
+            // A former holder of a lock must hear of that, and not of the objects that its
+            // successor has changed.
+            if !self.when.is_empty()
+                && !store.txn(Txn { when: self.when.clone(), ..Txn::new() }).await?.succeeded
+            {
                 return Err(Error::Unmet);
             }
             refusal?;
@@ -122,29 +129,42 @@ impl Write {
     }
 
     fn claims(&self) -> impl Iterator<Item = (&Action, &Claim)> {
-        self.actions.iter().flat_map(|action| action.claims.iter().map(move |claim| (action, claim)))
+        self.actions
+            .iter()
+            .flat_map(|action| action.claims.iter().map(move |claim| (action, claim)))
     }
 
     async fn prepare<E: Env>(&self, store: &Store<E>) -> Result<Txn, Error> {
-        let mut keys = Vec::from_iter(self.actions.iter().map(|action| Keys::One(action.key.clone())));
+        let mut keys =
+            Vec::from_iter(self.actions.iter().map(|action| Keys::One(action.key.clone())));
         keys.extend(self.claims().map(|(_, claim)| Keys::prefix(&claim.key)));
         let (items, revision) = store.get_all(&keys, None).await?;
         let present = Items::from_iter(items.into_iter().map(|item| (item.key.clone(), item)));
         let (mut txn, new) = self.transaction(&present)?;
         if !mutant!(UniqueValueHasNoCondition) {
-            let unchanged = |key| Condition::new(Keys::prefix(key), Relation::Less, Target::Modified(revision.next()));
+            let unchanged = |key| {
+                Condition::new(Keys::prefix(key), Relation::Less, Target::Modified(revision.next()))
+            };
             txn.when.extend(new.keys().map(unchanged));
         }
         if !mutant!(CommitIgnoresItsCondition) {
             txn.when.extend(self.when.iter().cloned());
         }
         if self.rivals == Rivals::All && !mutant!(UniqueIndexOmitsOlderObjects) {
-            let indexes = BTreeMap::from_iter(new.values().map(|(action, claim)| ((action.table, claim.index), *action)));
+            let indexes = BTreeMap::from_iter(
+                new.values().map(|(action, claim)| ((action.table, claim.index), *action)),
+            );
             for ((table, index), action) in indexes {
-                for item in store.unindexed(table, index, revision).await?.iter().filter(|item| !present.contains_key(&item.key))
+                for item in store
+                    .unindexed(table, index, revision)
+                    .await?
+                    .iter()
+                    .filter(|item| !present.contains_key(&item.key))
                 {
                     let values = (action.values_of)(item, index)?;
-                    if let Some((_, claim)) = values.iter().find_map(|value| new.get(&entry_key(table, index, value, ""))) {
+                    if let Some((_, claim)) =
+                        values.iter().find_map(|value| new.get(&entry_key(table, index, value, "")))
+                    {
                         return Err(action.taken(claim, id_of(table, &item.key)));
                     }
                 }
@@ -162,30 +182,50 @@ impl Write {
             let item = present.get(&action.key);
             let (list, op) = action.replace(item)?;
             if !mutant!(CommitOverwritesAChange) {
-                txn.when.push(Condition::modified(&action.key, item.map_or(Revision(0), |item| item.modified)));
+                txn.when.push(Condition::modified(
+                    &action.key,
+                    item.map_or(Revision(0), |item| item.modified),
+                ));
             }
             txn.then.push(op);
             before.extend(list.into_iter().filter(is_entry).map(|key| (key, &action.id)));
-            afterwards.extend(action.list.iter().filter(|key| is_entry(key)).map(|key| (key, &action.id)));
+            afterwards.extend(
+                action.list.iter().filter(|key| is_entry(key)).map(|key| (key, &action.id)),
+            );
         }
         if !mutant!(UpdateKeepsOldEntries) {
-            txn.then.extend(before.keys().filter(|key| !afterwards.contains_key(key)).map(Op::delete));
+            txn.then
+                .extend(before.keys().filter(|key| !afterwards.contains_key(key)).map(Op::delete));
         }
-        txn.then.extend(afterwards.iter().filter(|(key, id)| before.get(**key) != Some(id)).map(|(key, id)| Op::put(key, id)));
+        txn.then.extend(
+            afterwards
+                .iter()
+                .filter(|(key, id)| before.get(**key) != Some(id))
+                .map(|(key, id)| Op::put(key, id)),
+        );
         Ok((txn, self.new_claims(present, &before)?))
     }
 
     /// Checks the unique values against each other and against the entries of other objects.
-    fn new_claims(&self, present: &Items, before: &BTreeMap<Bytes, &String>) -> Result<Claims<'_>, Error> {
+    fn new_claims(
+        &self,
+        present: &Items,
+        before: &BTreeMap<Bytes, &String>,
+    ) -> Result<Claims<'_>, Error> {
         let mut claims = Claims::new();
         for (action, claim) in self.claims() {
-            if let Some((rival, _)) = claims.insert(&claim.key, (action, claim)).filter(|(other, _)| other.id != action.id) {
+            if let Some((rival, _)) = claims
+                .insert(&claim.key, (action, claim))
+                .filter(|(other, _)| other.id != action.id)
+            {
                 return Err(action.taken(claim, rival.id.clone()));
             }
         }
         claims.retain(|key, (action, _)| before.get(*key) != Some(&&action.id));
         for (action, claim) in claims.values() {
-            let mut entries = present.range::<Bytes, _>(&claim.key..).take_while(|(key, _)| key.starts_with(&claim.key));
+            let mut entries = present
+                .range::<Bytes, _>(&claim.key..)
+                .take_while(|(key, _)| key.starts_with(&claim.key));
             if let Some((_, entry)) = entries.find(|(key, _)| !before.contains_key(*key)) {
                 return Err(action.taken(claim, String::from_utf8_lossy(&entry.value).into_owned()));
             }

@@ -1,6 +1,7 @@
 //! A member's knowledge of the objects that each index lacks.
 //!
-//! It is derived from the [lists](super::layout) of the present objects, so it covers the writes of any client and any release.
+//! It is derived from the [lists](super::layout) of the present objects, so it covers the writes of
+//! any client and any release.
 //! Not here: the client that asks for it ([`super::unindexed`]).
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,7 +32,10 @@ impl Coverage {
         let groups = self.0.entry(key.slice_ref(table)).or_default();
         groups.retain(|_, keys| !(keys.remove(key) && keys.is_empty()));
         if let Ok((list, _)) = split(value) {
-            groups.entry(list.iter().filter_map(|entry| prefix_of(entry)).map(copy).collect()).or_default().insert(key.clone());
+            groups
+                .entry(list.iter().filter_map(|entry| prefix_of(entry)).map(copy).collect())
+                .or_default()
+                .insert(key.clone());
         } else if groups.is_empty() {
             self.0.remove(table);
         }
@@ -40,15 +44,26 @@ impl Coverage {
 
 impl Objects {
     /// The first keys in a range of one table whose objects an index lacks at a revision.
-    pub(in crate::objects) fn unindexed(&self, index: &[u8], keys: &Keys, revision: Revision) -> Result<Vec<Bytes>, Error> {
+    pub(in crate::objects) fn unindexed(
+        &self,
+        index: &[u8],
+        keys: &Keys,
+        revision: Revision,
+    ) -> Result<Vec<Bytes>, Error> {
         self.history.keeps(revision)?;
-        let was_lacking = |key: &&Bytes| self.history.get_at(key, revision).is_some_and(|item| lacks(&item.value, index));
+        let was_lacking = |key: &&Bytes| {
+            self.history.get_at(key, revision).is_some_and(|item| lacks(&item.value, index))
+        };
         let changed = self.history.chunks.from((revision.next(), 0)).map(|version| &version.0.key);
         let changed = changed.filter(|key| keys.contains(key) && !mutant!(ViewTrustsALaterIndex));
         let mut found = BTreeSet::from_iter(changed.filter(was_lacking));
-        let groups = prefix_of(keys.first()).and_then(|table| self.coverage.0.get(table)).into_iter().flatten();
+        let groups = prefix_of(keys.first())
+            .and_then(|table| self.coverage.0.get(table))
+            .into_iter()
+            .flatten();
         for (_, lacking) in groups.filter(|(indexes, _)| !indexes.contains(index)) {
-            found.extend(lacking.range::<[u8], _>(keys.bounds()).filter(was_lacking).take(KEYS_MAX));
+            found
+                .extend(lacking.range::<[u8], _>(keys.bounds()).filter(was_lacking).take(KEYS_MAX));
         }
         Ok(found.into_iter().take(KEYS_MAX).cloned().collect())
     }

@@ -6,9 +6,10 @@
 //!  a unique one:        the same without the ID in its key
 //! ```
 //!
-//! An object's *list* has the keys of its entries, so they are removed with it even if the type's indexes have changed since. For an
-//! index without a value, it has the prefix `table \0 TABLE \0 INDEX \0`. So the list names each index that the writer knew.
-//! The object has the encoding of commands and states. Members read only the list.
+//! An object's *list* has the keys of its entries, so they are removed with it even if the type's
+//! indexes have changed since. For an index without a value, it has the prefix
+//! `table \0 TABLE \0 INDEX \0`. So the list names each index that the writer knew. The object has
+//! the encoding of commands and states. Members read only the list.
 
 use bytes::Bytes;
 use squall_raft::value_encoding::{Format, encode_as};
@@ -54,5 +55,9 @@ pub(super) fn lacks(value: &[u8], index: &[u8]) -> bool {
 }
 
 fn why_undecodable(error: ciborium::de::Error<std::io::Error>) -> String {
-    if let ciborium::de::Error::Semantic(_, why) = error { why } else { "its value is not an object in CBOR".to_owned() }
+    if let ciborium::de::Error::Semantic(_, why) = error {
+        why
+    } else {
+        "its value is not an object in CBOR".to_owned()
+    }
 }

@@ -1,7 +1,7 @@
 //! Typed tables on top of keys and transactions. The members run none of the user's code.
 //!
-//! Read next: `layout` has the bytes, and `action`, `fields` and `commit` write them. `coverage`, `unindexed` and `build` deal with
-//! the objects that an index lacks.
+//! Read next: `layout` has the bytes, and `action`, `fields` and `commit` write them. `coverage`,
+//! `unindexed` and `build` deal with the objects that an index lacks.
 
 mod action;
 mod build;
@@ -102,7 +102,8 @@ pub enum ObjectEvent<T> {
     Removed(T),
 }
 
-/// The objects of one type in a store. Each call fails with an [`Error`] that says whether it may have taken effect.
+/// The objects of one type in a store. Each call fails with an [`Error`] that says whether it may
+/// have taken effect.
 #[derive(Debug)]
 pub struct Table<T, E: Env = Standard>(Store<E>, PhantomData<fn() -> T>);
 
@@ -120,17 +121,27 @@ impl<E: Env> Store<E> {
         Table(self.clone(), PhantomData)
     }
 
-    /// The items of some ranges, and the one revision that was read. `None` stands for the present one.
-    async fn get_all(&self, mut ranges: &[Keys], mut revision: Option<Revision>) -> Result<(Vec<Item>, Revision), Error> {
+    /// The items of some ranges, and the one revision that was read. `None` stands for the present
+    /// one.
+    async fn get_all(
+        &self,
+        mut ranges: &[Keys],
+        mut revision: Option<Revision>,
+    ) -> Result<(Vec<Item>, Revision), Error> {
         let mut items = Vec::new();
         while !ranges.is_empty() {
             let read = |keys: &Keys| Op::Range(Range { revision, ..Range::new(keys.clone()) });
             let txn = Txn { then: ranges.iter().take(READS_MAX).map(read).collect(), ..Txn::new() };
             for outcome in self.txn(txn).await?.outcomes {
-                let (Outcome::Found(found), Some(keys)) = (outcome, ranges.split_off_first()) else { return Err(other_answer()) };
+                let (Outcome::Found(found), Some(keys)) = (outcome, ranges.split_off_first())
+                else {
+                    return Err(other_answer());
+                };
                 revision = Some(found.revision);
                 if found.more {
-                    items.extend(self.range(Range::new(keys.clone()).at(found.revision)).await?.items);
+                    items.extend(
+                        self.range(Range::new(keys.clone()).at(found.revision)).await?.items,
+                    );
                     break;
                 }
                 items.extend(found.items);
@@ -161,8 +172,18 @@ impl<T: Object, E: Env> Table<T, E> {
         self.get_at(id, None).await
     }
 
-    async fn get_at(&self, id: &str, revision: Option<Revision>) -> Result<Option<Versioned<T>>, Error> {
-        self.0.range(Range { revision, ..Range::new(object_key(T::TABLE, id)) }).await?.items.first().map(versioned).transpose()
+    async fn get_at(
+        &self,
+        id: &str,
+        revision: Option<Revision>,
+    ) -> Result<Option<Versioned<T>>, Error> {
+        self.0
+            .range(Range { revision, ..Range::new(object_key(T::TABLE, id)) })
+            .await?
+            .items
+            .first()
+            .map(versioned)
+            .transpose()
     }
 
     /// Waits until an object with this id exists. It has no time limit.
@@ -175,27 +196,51 @@ impl<T: Object, E: Env> Table<T, E> {
         self.list_at(None).await
     }
 
-    async fn list_at(&self, revision: Option<Revision>) -> Result<(Vec<Versioned<T>>, Revision), Error> {
-        let found = self.0.range(Range { revision, ..Range::new(Keys::prefix(object_key(T::TABLE, ""))) }).await?;
+    async fn list_at(
+        &self,
+        revision: Option<Revision>,
+    ) -> Result<(Vec<Versioned<T>>, Revision), Error> {
+        let found = self
+            .0
+            .range(Range { revision, ..Range::new(Keys::prefix(object_key(T::TABLE, ""))) })
+            .await?;
         Ok((found.items.iter().map(versioned).collect::<Result<_, _>>()?, found.revision))
     }
 
-    /// The objects that have a value in an index, in the order of their ids. It also reads each object that the index lacks.
+    /// The objects that have a value in an index, in the order of their ids. It also reads each
+    /// object that the index lacks.
     pub async fn find(&self, index: &str, value: &str) -> Result<Vec<Versioned<T>>, Error> {
         self.find_at(index, value, None).await
     }
 
-    async fn find_at(&self, index: &str, value: &str, revision: Option<Revision>) -> Result<Vec<Versioned<T>>, Error> {
+    async fn find_at(
+        &self,
+        index: &str,
+        value: &str,
+        revision: Option<Revision>,
+    ) -> Result<Vec<Versioned<T>>, Error> {
         if T::INDEXES.iter().all(|known| known.name != index) {
             let known = T::INDEXES.iter().map(|known| known.name.to_owned()).collect();
-            return Err(Error::NoIndex { table: T::TABLE.to_owned(), index: index.to_owned(), known });
+            return Err(Error::NoIndex {
+                table: T::TABLE.to_owned(),
+                index: index.to_owned(),
+                known,
+            });
         }
-        let entries = self.0.range(Range { revision, ..Range::new(Keys::prefix(entry_key(T::TABLE, index, value, ""))) }).await?;
-        let key = |entry: &Item| Keys::One(object_key(T::TABLE, &String::from_utf8_lossy(&entry.value)));
+        let entries = self
+            .0
+            .range(Range {
+                revision,
+                ..Range::new(Keys::prefix(entry_key(T::TABLE, index, value, "")))
+            })
+            .await?;
+        let key =
+            |entry: &Item| Keys::One(object_key(T::TABLE, &String::from_utf8_lossy(&entry.value)));
         let keys = Vec::from_iter(entries.items.iter().map(key));
         let (mut items, revision) = self.0.get_all(&keys, Some(entries.revision)).await?;
         for item in self.0.unindexed(T::TABLE, index, revision).await? {
-            let has_value = values_in(index, &versioned::<T>(&item)?.object).iter().any(|own| own == value);
+            let has_value =
+                values_in(index, &versioned::<T>(&item)?.object).iter().any(|own| own == value);
             items.extend((has_value && !mutant!(FindOmitsOlderObjects)).then_some(item));
         }
         items.sort_by(|one, other| one.key.cmp(&other.key));
@@ -205,7 +250,10 @@ impl<T: Object, E: Env> Table<T, E> {
     /// The changes of the table from a revision on, such as the one after that of [`Self::list`].
     #[must_use]
     pub fn watch(&self, from: Revision) -> ObjectWatch<T, E> {
-        ObjectWatch(self.0.watch_with_previous(Keys::prefix(object_key(T::TABLE, "")), from), PhantomData)
+        ObjectWatch(
+            self.0.watch_with_previous(Keys::prefix(object_key(T::TABLE, "")), from),
+            PhantomData,
+        )
     }
 }
 
@@ -238,14 +286,25 @@ fn typed<T: Object>(change: &Change) -> Result<Change<ObjectEvent<T>>, Error> {
         Some(old) if item.is_deletion() => object(old).map(ObjectEvent::Removed),
         Some(old) => Ok(ObjectEvent::Updated { old: object(old)?, new: object(item)? }),
     };
-    Ok(Change { revision: change.revision, events: change.events.iter().map(event).collect::<Result<_, _>>()? })
+    Ok(Change {
+        revision: change.revision,
+        events: change.events.iter().map(event).collect::<Result<_, _>>()?,
+    })
 }
 
 fn values_in<T: Object>(index: &str, object: &T) -> Vec<String> {
-    T::INDEXES.iter().filter(|known| known.name == index).flat_map(|index| (index.values)(object)).collect()
+    T::INDEXES
+        .iter()
+        .filter(|known| known.name == index)
+        .flat_map(|index| (index.values)(object))
+        .collect()
 }
 
 fn versioned<T: Object>(item: &Item) -> Result<Versioned<T>, Error> {
-    let misfit = |why| Error::Encoding { table: T::TABLE.to_owned(), id: id_of(T::TABLE, &item.key), why };
-    Ok(Versioned { object: split(&item.value).and_then(|(_, object)| decode(object)).map_err(misfit)?, version: item.modified })
+    let misfit =
+        |why| Error::Encoding { table: T::TABLE.to_owned(), id: id_of(T::TABLE, &item.key), why };
+    Ok(Versioned {
+        object: split(&item.value).and_then(|(_, object)| decode(object)).map_err(misfit)?,
+        version: item.modified,
+    })
 }

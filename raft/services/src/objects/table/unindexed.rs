@@ -22,11 +22,17 @@ use crate::objects::pages::{Page, Want};
 use crate::objects::store::Store;
 use crate::objects::txn::Range;
 
-/// A revision at which an index lacked nothing, by the prefix of that index. The events since then save the next scan.
+/// A revision at which an index lacked nothing, by the prefix of that index. The events since then
+/// save the next scan.
 pub(in crate::objects) type Scans = Mutex<BTreeMap<Bytes, Revision>>;
 
 impl<E: Env> Store<E> {
-    pub(super) async fn unindexed(&self, table: &str, index: &str, revision: Revision) -> Result<Vec<Item>, Error> {
+    pub(super) async fn unindexed(
+        &self,
+        table: &str,
+        index: &str,
+        revision: Revision,
+    ) -> Result<Vec<Item>, Error> {
         let (index, objects) = (index_prefix(table, index), Keys::prefix(object_key(table, "")));
         let (mut keys, mut items) = (objects.clone(), Vec::new());
         // A member cannot tell where such a name ends.
@@ -34,19 +40,33 @@ impl<E: Env> Store<E> {
             return self.scan(index, objects, revision).await;
         }
         loop {
-            let found = match self.read(Command::Unindexed { index: index.clone(), keys: keys.clone(), revision }).await {
+            let found = match self
+                .read(Command::Unindexed { index: index.clone(), keys: keys.clone(), revision })
+                .await
+            {
                 Ok(Answer::Keys(found)) => found,
                 Ok(_) => return Err(other_answer()),
-                Err(Error::Cluster(Failure::Invalid(_))) => return self.scan(index, objects, revision).await,
+                Err(Error::Cluster(Failure::Invalid(_))) => {
+                    return self.scan(index, objects, revision).await;
+                }
                 Err(error) => return Err(error),
             };
-            items.extend(self.get_all(&Vec::from_iter(found.iter().cloned().map(Keys::One)), Some(revision)).await?.0);
+            items.extend(
+                self.get_all(&Vec::from_iter(found.iter().cloned().map(Keys::One)), Some(revision))
+                    .await?
+                    .0,
+            );
             let Some(last) = found.get(KEYS_MAX - 1) else { return Ok(items) };
             keys = keys.beyond(last, false);
         }
     }
 
-    async fn scan(&self, index: Bytes, objects: Keys, revision: Revision) -> Result<Vec<Item>, Error> {
+    async fn scan(
+        &self,
+        index: Bytes,
+        objects: Keys,
+        revision: Revision,
+    ) -> Result<Vec<Item>, Error> {
         let mut items = Vec::new();
         if !self.is_still_whole(&index, &objects, revision).await? {
             items = self.range(Range::new(objects).at(revision)).await?.items;
@@ -58,13 +78,26 @@ impl<E: Env> Store<E> {
         Ok(items)
     }
 
-    async fn is_still_whole(&self, index: &Bytes, objects: &Keys, revision: Revision) -> Result<bool, Error> {
+    async fn is_still_whole(
+        &self,
+        index: &Bytes,
+        objects: &Keys,
+        revision: Revision,
+    ) -> Result<bool, Error> {
         let Some(whole) = lock(&self.scans).get(index).copied() else { return Ok(false) };
-        // A concurrent call may have noted a later revision. The replaced items tell the way back from there.
-        let want = Want { keys: objects.clone(), from: (whole.min(revision).next(), 0), with_previous: whole > revision };
-        let Answer::Pages(pages) = self.read(Command::Pull(vec![want])).await? else { return Err(other_answer()) };
+        // A concurrent call may have noted a later revision. The replaced items tell the way back
+        // from there.
+        let want = Want {
+            keys: objects.clone(),
+            from: (whole.min(revision).next(), 0),
+            with_previous: whole > revision,
+        };
+        let Answer::Pages(pages) = self.read(Command::Pull(vec![want])).await? else {
+            return Err(other_answer());
+        };
         let [Ok(Page { events, next, .. })] = &pages[..] else { return Ok(false) };
         let mut items = events.iter().flat_map(|event| event.previous.iter().chain([&event.item]));
-        Ok(next.0 > whole.max(revision) && !items.any(|item| lacks(&item.value, index)) || mutant!(OneScanIsTrusted))
+        Ok(next.0 > whole.max(revision) && !items.any(|item| lacks(&item.value, index))
+            || mutant!(OneScanIsTrusted))
     }
 }

@@ -8,7 +8,8 @@ use crate::objects::error::Error;
 use crate::objects::item::Revision;
 use crate::objects::store::Store;
 
-/// All tables as they were at one revision. It delays no writer, and its calls fail with [`Error::Compacted`] once it is too old.
+/// All tables as they were at one revision. It delays no writer, and its calls fail with
+/// [`Error::Compacted`] once it is too old.
 #[derive(Clone, Debug)]
 pub struct View<E: Env = Standard> {
     store: Store<E>,
@@ -41,7 +42,11 @@ impl<E: Env> View<E> {
     }
 
     /// The objects that have a value in an index, in the order of their ids.
-    pub async fn find<T: Object>(&self, index: &str, value: &str) -> Result<Vec<Versioned<T>>, Error> {
+    pub async fn find<T: Object>(
+        &self,
+        index: &str,
+        value: &str,
+    ) -> Result<Vec<Versioned<T>>, Error> {
         self.store.table().find_at(index, value, Some(self.revision)).await
     }
 }

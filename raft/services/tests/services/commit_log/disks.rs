@@ -16,11 +16,27 @@ use crate::{LONG, until};
 
 const RECORD: [u8; 8 << 10] = [1; _];
 
-async fn start(network: &MemNetwork, at: usize, disk: &MemDisk, volume: &Volume) -> Raft<CommitLog> {
-    let machine = CommitLog::open_on(volume.clone(), LogOptions::new().segment_bytes(32 << 10)).unwrap();
-    let builder = Raft::builder_with("", CommitLog::NAME, machine).in_memory(network, &format!("n{at}:1"), disk.clone());
-    let builder = builder.join("n0:1").at_new_address(true).election_timeout(Duration::from_millis(500)).join_within(LONG);
-    let builder = builder.tune(|config| (config.snapshots.trailing_entries, config.limits.append_bytes_max) = (5, 50_000));
+async fn start(
+    network: &MemNetwork,
+    at: usize,
+    disk: &MemDisk,
+    volume: &Volume,
+) -> Raft<CommitLog> {
+    let machine =
+        CommitLog::open_on(volume.clone(), LogOptions::new().segment_bytes(32 << 10)).unwrap();
+    let builder = Raft::builder_with("", CommitLog::NAME, machine).in_memory(
+        network,
+        &format!("n{at}:1"),
+        disk.clone(),
+    );
+    let builder = builder
+        .join("n0:1")
+        .at_new_address(true)
+        .election_timeout(Duration::from_millis(500))
+        .join_within(LONG);
+    let builder = builder.tune(|config| {
+        (config.snapshots.trailing_entries, config.limits.append_bytes_max) = (5, 50_000)
+    });
     builder.snapshot_every(20).start().await.unwrap().within(LONG)
 }
 
@@ -64,7 +80,11 @@ async fn a_limit_bounds_empty_records_too() {
     for _ in 0..20 {
         log.append_batch(&[""; 5_000]).await.unwrap();
     }
-    until(async || log.append("").await.is_ok() && members[0].1.room().is_some_and(|(free, all)| all - free < 300_000)).await;
+    until(async || {
+        log.append("").await.is_ok()
+            && members[0].1.room().is_some_and(|(free, all)| all - free < 300_000)
+    })
+    .await;
 }
 
 /// Its lengths have each form that CBOR knows.
@@ -77,7 +97,8 @@ async fn a_follower_that_missed_little_gets_only_that() {
     let (network, disk, volume) = (MemNetwork::new(), MemDisk::new(), Volume::new());
     let first = start(&network, 0, &MemDisk::new(), &Volume::new()).await;
     let second = start(&network, 1, &MemDisk::new(), &Volume::new()).await;
-    let (third, log) = (start(&network, 2, &disk, &volume).await, DistributedLog::at(&first).unwrap());
+    let (third, log) =
+        (start(&network, 2, &disk, &volume).await, DistributedLog::at(&first).unwrap());
     for number in 0..60 {
         log.append_batch(&batch(number)).await.unwrap();
     }
@@ -87,32 +108,50 @@ async fn a_follower_that_missed_little_gets_only_that() {
 
     log.truncate(9).await.unwrap();
     log.append_batch(&batch(60)).await.unwrap();
-    let has_purged = |member: &Raft<CommitLog>| member.status().first_index > third.status().last_index.next();
+    let has_purged =
+        |member: &Raft<CommitLog>| member.status().first_index > third.status().last_index.next();
     until(async || log.append("").await.is_ok() && has_purged(&first) && has_purged(&second)).await;
 
     let volume = volume.after_power_loss(1);
     volume.fill(1 << 20);
     let (third, usage) = (start(&network, 2, &disk, &volume).await, log.usage().await.unwrap());
     assert_eq!(third.read(CommitLog::usage).await.unwrap(), usage);
-    assert!(third.stats().bytes_received < usage.bytes / 3, "{} of {}", third.stats().bytes_received, usage.bytes);
+    assert!(
+        third.stats().bytes_received < usage.bytes / 3,
+        "{} of {}",
+        third.stats().bytes_received,
+        usage.bytes
+    );
     third.shutdown().await.unwrap();
 
     let own = CommitLog::open_on(volume.after_power_loss(2), LogOptions::new()).unwrap();
     for number in 2..=60 {
-        let read = CommitLog::encode(Command::Read { from: 7 * u64::from(number), records_max: 7 }).unwrap();
-        assert!(matches!(CommitLog::decode(own.query(&read)), Ok(Ok(Answer::Records(records, _))) if records == batch(number)));
+        let read = CommitLog::encode(Command::Read { from: 7 * u64::from(number), records_max: 7 })
+            .unwrap();
+        assert!(matches!(
+            CommitLog::decode(own.query(&read)),
+            Ok(Ok(Answer::Records(records, _))) if records == batch(number)
+        ));
     }
 }
 
-/// The next leader may still have the entries, so the old state machine continues beside the records of a snapshot.
+/// The next leader may still have the entries, so the old state machine continues beside the
+/// records of a snapshot.
 #[test]
 fn an_abandoned_snapshot_changes_no_answer() {
-    let [mut leader, mut follower] = [(); 2].map(|()| CommitLog::open_on(Volume::new(), LogOptions::new()).unwrap());
+    let [mut leader, mut follower] =
+        [(); 2].map(|()| CommitLog::open_on(Volume::new(), LogOptions::new()).unwrap());
     let round = |number: u8| {
         let read = Command::Read { from: 7 * u64::from(number), records_max: 99 };
-        [Command::Append(batch(number).map(Into::into).into()), read, Command::Retain(Some(1_300_000))]
+        [
+            Command::Append(batch(number).map(Into::into).into()),
+            read,
+            Command::Retain(Some(1_300_000)),
+        ]
     };
-    let steps = Vec::from_iter((0..14).flat_map(round).flat_map(CommitLog::encode).map(|it| (leader.apply(&it), it)));
+    let steps = Vec::from_iter(
+        (0..14).flat_map(round).flat_map(CommitLog::encode).map(|it| (leader.apply(&it), it)),
+    );
     let (early, late) = steps.split_at(30);
     assert!(early.iter().all(|(answer, command)| follower.apply(command) == answer));
     follower.persist(&Vec::new);
@@ -127,12 +166,19 @@ fn an_abandoned_snapshot_changes_no_answer() {
 /// A leader of an older release refuses no append.
 #[test]
 fn a_full_member_answers_as_any_other_and_replays_the_same() {
-    let open = |volume: &Volume| CommitLog::open_on(volume.clone(), LogOptions::new().segment_bytes(32 << 10)).unwrap();
+    let open = |volume: &Volume| {
+        CommitLog::open_on(volume.clone(), LogOptions::new().segment_bytes(32 << 10)).unwrap()
+    };
     let (volume, mut roomy) = (Volume::new(), open(&Volume::new()));
     volume.set_capacity(Some(256 << 10));
     let append = |len: usize| Command::Append(vec![vec![7; len * 1_777 % 9_000].into()]);
-    let cuts = [Command::Truncate(3), Command::Retain(Some(300_000)), Command::Retain(Some(20_000))];
-    let commands = (0..90).map(append).chain(cuts).chain([Command::Read { from: 88, records_max: 9 }]).map(CommitLog::encode);
+    let cuts =
+        [Command::Truncate(3), Command::Retain(Some(300_000)), Command::Retain(Some(20_000))];
+    let commands = (0..90)
+        .map(append)
+        .chain(cuts)
+        .chain([Command::Read { from: 88, records_max: 9 }])
+        .map(CommitLog::encode);
     let steps = Vec::from_iter(commands.flatten().map(|command| (roomy.apply(&command), command)));
     let play = |log: &mut CommitLog, range: std::ops::Range<usize>| {
         steps[range].iter().for_each(|(answer, command)| assert_eq!(log.apply(command), answer))

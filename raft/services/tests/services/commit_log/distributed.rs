@@ -8,7 +8,9 @@ use squall_raft::server::handle::{Builder, restore};
 use squall_raft::server::network::{MemNetwork, Standard};
 use squall_raft::status::ProblemKind;
 use squall_raft::{ClusterClient, Failure, Folder, Native, Raft};
-use squall_services::commit_log::{BATCH_BYTES_MAX, CommitLog, DistributedLog, Error, Log, LogError, RECORD_BYTES_MAX};
+use squall_services::commit_log::{
+    BATCH_BYTES_MAX, CommitLog, DistributedLog, Error, Log, LogError, RECORD_BYTES_MAX,
+};
 
 use super::{files, flip, folder, has_problem, record};
 use crate::{LONG, soon, until};
@@ -24,19 +26,29 @@ impl Cluster {
     /// A cluster, and a client outside of it.
     async fn of(name: &str, count: usize) -> (Self, DistributedLog) {
         let list = Vec::from_iter((0..count).map(|at| format!("n{at}:1")));
-        let mut cluster = Self { folder: folder(name), network: MemNetwork::new(), list, members: Vec::new() };
-        for start in Vec::from_iter((0..count).map(|at| tokio::spawn(cluster.builder(at).start()))) {
+        let mut cluster =
+            Self { folder: folder(name), network: MemNetwork::new(), list, members: Vec::new() };
+        for start in Vec::from_iter((0..count).map(|at| tokio::spawn(cluster.builder(at).start())))
+        {
             cluster.members.push(start.await.unwrap().unwrap().within(LONG));
         }
         let env = Standard::new(Native::without_disk(), cluster.network.at("client:1"));
-        let log = DistributedLog::over(ClusterClient::connect(env, &cluster.list).await.unwrap()).within(LONG);
+        let log = DistributedLog::over(ClusterClient::connect(env, &cluster.list).await.unwrap())
+            .within(LONG);
         (cluster, log)
     }
 
     fn builder(&self, at: usize) -> Builder<CommitLog> {
-        let (builder, address) = (CommitLog::builder(self.folder.join(at.to_string())).unwrap(), format!("n{at}:1"));
-        let builder = builder.network(self.network.at(&address)).listen(address).join(&self.list).join_within(LONG);
-        builder.snapshot_every(50).tune(|config| (config.snapshots.trailing_entries, config.log.segment_bytes) = (0, 1 << 20))
+        let (builder, address) =
+            (CommitLog::builder(self.folder.join(at.to_string())).unwrap(), format!("n{at}:1"));
+        let builder = builder
+            .network(self.network.at(&address))
+            .listen(address)
+            .join(&self.list)
+            .join_within(LONG);
+        builder.snapshot_every(50).tune(|config| {
+            (config.snapshots.trailing_entries, config.log.segment_bytes) = (0, 1 << 20)
+        })
     }
 
     /// Starts a member again, and waits until it has caught up.
@@ -73,7 +85,10 @@ async fn a_consumer_misses_nothing_while_each_member_restarts_and_gets_a_snapsho
     }
     soon(consumed).await.unwrap();
     cluster.network.disconnect_all();
-    assert_eq!(DistributedLog::at(&cluster.members[2]).unwrap().read_relaxed(359).await.unwrap(), record(359));
+    assert_eq!(
+        DistributedLog::at(&cluster.members[2]).unwrap().read_relaxed(359).await.unwrap(),
+        record(359)
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -91,28 +106,48 @@ async fn a_snapshot_copies_no_records_and_old_ones_go_on_request_or_by_size() {
     cluster.members[0].shutdown().await.unwrap();
     cluster.start(0).await;
     append(&log, 110..115).await;
-    assert_eq!(log.follow(100).next().await, Err(Error::OutOfRange { offset: 100, range: 105..115 }));
+    assert_eq!(
+        log.follow(100).next().await,
+        Err(Error::OutOfRange { offset: 100, range: 105..115 })
+    );
     assert_eq!(log.read_batch(105, 99).await.unwrap().len(), 10);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_bad_request_has_its_error_and_changes_nothing() {
     let (cluster, log) = Cluster::of("mistakes", 1).await;
-    assert_eq!(log.append(vec![0; 1_000_001]).await, Err(Error::TooLarge { bytes: 1_000_001, limit: RECORD_BYTES_MAX }));
+    assert_eq!(
+        log.append(vec![0; 1_000_001]).await,
+        Err(Error::TooLarge { bytes: 1_000_001, limit: RECORD_BYTES_MAX })
+    );
     let (most, more) = (vec![0; 519_992], vec![0; 519_993]);
-    assert_eq!(log.append_batch(&[&most, &more]).await, Err(Error::BatchTooLarge { bytes: 1_040_001, limit: BATCH_BYTES_MAX }));
+    assert_eq!(
+        log.append_batch(&[&most, &more]).await,
+        Err(Error::BatchTooLarge { bytes: 1_040_001, limit: BATCH_BYTES_MAX })
+    );
     assert_eq!(log.append_batch(&[&most, &most]).await, Ok(0..2));
     let beyond = |offset| Some(Error::OutOfRange { offset, range: 0..2 });
-    assert_eq!((log.read(2).await.err(), log.read_relaxed(u64::MAX).await.err()), (beyond(2), beyond(u64::MAX)));
-    assert_eq!((log.truncate(3).await.err(), log.follow(3).next().await.err()), (beyond(3), beyond(3)));
+    assert_eq!(
+        (log.read(2).await.err(), log.read_relaxed(u64::MAX).await.err()),
+        (beyond(2), beyond(u64::MAX))
+    );
+    assert_eq!(
+        (log.truncate(3).await.err(), log.follow(3).next().await.err()),
+        (beyond(3), beyond(3))
+    );
     assert!(matches!(log.cluster().command("no command").await, Err(Failure::Refused(_))));
-    assert!(CommitLog::builder(cluster.folder.join("0")).err().unwrap().to_string().contains("in use"));
+    assert!(
+        CommitLog::builder(cluster.folder.join("0")).err().unwrap().to_string().contains("in use")
+    );
 
     let mut consumer = DistributedLog::at(&cluster.members[0]).unwrap().follow(2);
     let (next, stopped) = tokio::join!(soon(consumer.next()), cluster.members[0].shutdown());
     assert_eq!((next, stopped), (Err(Failure::Stopped.into()), Ok(())));
     for folder in ["0", "0/records"] {
-        assert!(matches!(Log::open(cluster.folder.join(folder)), Err(LogError::NotALog { .. })), "{folder}");
+        assert!(
+            matches!(Log::open(cluster.folder.join(folder)), Err(LogError::NotALog { .. })),
+            "{folder}"
+        );
     }
 }
 
@@ -127,7 +162,11 @@ async fn a_learner_joins_and_the_leader_leaves() {
     append(&log, 120..121).await;
     let servers = log.servers().await.unwrap();
     assert_eq!(servers.len(), 3);
-    assert!(servers.iter().all(|server| server.id != leader.id && server.is_voter == (server.address != "n3:1")));
+    assert!(
+        servers
+            .iter()
+            .all(|server| server.id != leader.id && server.is_voter == (server.address != "n3:1"))
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -141,15 +180,31 @@ async fn damage_at_each_member_is_repaired_and_stops_no_backup_or_join() {
     }
     cluster.members[0].shutdown().await.unwrap();
     cluster.start(0).await;
-    until(async || (0..3).all(|at| !files(&cluster.folder.join(format!("{at}/records/log")), ".patch").is_empty())).await;
+    until(async || {
+        (0..3).all(|at| {
+            !files(&cluster.folder.join(format!("{at}/records/log")), ".patch").is_empty()
+        })
+    })
+    .await;
     until(async || backup(&log).await.is_ok()).await;
     cluster.members.push(cluster.builder(3).learner().start().await.unwrap());
-    until(async || (0..4).all(|at| files(&cluster.folder.join(format!("{at}/log")), ".data").is_empty())).await;
+    until(async || {
+        (0..4).all(|at| files(&cluster.folder.join(format!("{at}/log")), ".data").is_empty())
+    })
+    .await;
 
     cluster.network.disconnect_all();
     for member in &cluster.members {
         for offset in 6..11 {
-            assert_eq!(DistributedLog::at(member).unwrap().within(LONG).read_relaxed(offset).await.unwrap(), record(offset));
+            assert_eq!(
+                DistributedLog::at(member)
+                    .unwrap()
+                    .within(LONG)
+                    .read_relaxed(offset)
+                    .await
+                    .unwrap(),
+                record(offset)
+            );
         }
     }
 }
@@ -204,8 +259,10 @@ async fn readers_of_the_time_before_a_restore_get_an_error() {
     }
     let saved = backup(&log).await;
     append(&log, 5..9).await;
-    // A consumer asks again after each time limit, and only then concludes that its cluster is gone.
-    let (mut running, folder) = (log.within(Duration::from_secs(1)).follow(9), cluster.folder.join("0"));
+    // A consumer asks again after each time limit, and only then concludes that its cluster is
+    // gone.
+    let (mut running, folder) =
+        (log.within(Duration::from_secs(1)).follow(9), cluster.folder.join("0"));
     for member in &cluster.members {
         member.shutdown().await.unwrap();
     }
@@ -217,7 +274,10 @@ async fn readers_of_the_time_before_a_restore_get_an_error() {
     let log = DistributedLog::at(&cluster.members[0]).unwrap();
     append(&log, 5..12).await;
     assert!(matches!(soon(running.next()).await, Err(Error::Cluster(Failure::NoMember(_)))));
-    assert!(matches!(log.resume(running.position()).next().await, Err(Error::Restored { restored_at: Some(5), .. })));
+    assert!(matches!(
+        log.resume(running.position()).next().await,
+        Err(Error::Restored { restored_at: Some(5), .. })
+    ));
     assert_eq!(log.resume(log.position(4)).next().await.unwrap().payload, vec![4; 400_000]);
 }
 
@@ -239,7 +299,9 @@ async fn a_truncation_within_a_segment_without_any_file_halts_nobody() {
         log.append(vec![7; 1_000_000]).await.unwrap();
     }
     let oldest = cluster.segments(0).swap_remove(0);
-    ["lengths", "index", "segment"].iter().for_each(|kind| std::fs::remove_file(oldest.with_extension(kind)).unwrap());
+    ["lengths", "index", "segment"]
+        .iter()
+        .for_each(|kind| std::fs::remove_file(oldest.with_extension(kind)).unwrap());
     assert_eq!(log.truncate(2).await.unwrap().bytes, 18_000_000);
 }
 
@@ -249,7 +311,8 @@ async fn a_running_member_writes_its_removed_files_anew_and_names_a_damaged_list
     append(&log, 0..5).await;
     cluster.members[0].snapshot().await.unwrap();
     let records = cluster.folder.join("0/records/log");
-    let needed = [".segment", "state.0", "state.1", "current"].map(|end| files(&records, end).remove(0));
+    let needed =
+        [".segment", "state.0", "state.1", "current"].map(|end| files(&records, end).remove(0));
     needed.iter().for_each(|file| std::fs::remove_file(file).unwrap());
     until(async || needed.iter().all(|file| file.exists())).await;
 

@@ -15,7 +15,10 @@ fn filled(name: &str) -> (PathBuf, Vec<PathBuf>) {
     let path = folder(name);
     let mut log = Log::open_with(&path, SHORT).unwrap();
     for first in [0, 10, 20] {
-        assert_eq!(log.append_batch(&Vec::from_iter((first..first + 10).map(record))), Ok(first..first + 10));
+        assert_eq!(
+            log.append_batch(&Vec::from_iter((first..first + 10).map(record))),
+            Ok(first..first + 10)
+        );
     }
     log.close().unwrap();
     let segments = files(&path.join("log"), ".segment");
@@ -23,7 +26,11 @@ fn filled(name: &str) -> (PathBuf, Vec<PathBuf>) {
 }
 
 fn damage<T: std::fmt::Debug>(result: Result<T, LogError>) -> Damage {
-    if let Err(LogError::Damaged(damage)) = result { damage } else { panic!("found {result:?}, expected damage") }
+    if let Err(LogError::Damaged(damage)) = result {
+        damage
+    } else {
+        panic!("found {result:?}, expected damage")
+    }
 }
 
 #[test]
@@ -51,8 +58,12 @@ fn a_long_record_and_a_full_disk_refuse_their_batch_and_lose_nothing() {
     let volume = Volume::new();
     volume.set_capacity(Some(20_000));
     let mut log = Log::open_on(volume.clone(), SHORT.record_bytes_max(100)).unwrap();
-    assert_eq!(log.append_batch(&[record(0), record(1) + "!"]), Err(LogError::TooLarge { bytes: 101, limit: 100 }));
-    let (count, error) = (0..).find_map(|offset| Some((offset, log.append(record(offset)).err()?))).unwrap();
+    assert_eq!(
+        log.append_batch(&[record(0), record(1) + "!"]),
+        Err(LogError::TooLarge { bytes: 101, limit: 100 })
+    );
+    let (count, error) =
+        (0..).find_map(|offset| Some((offset, log.append(record(offset)).err()?))).unwrap();
     assert!(error.is_full() && !log.has_failed(), "{error}");
     let mut log = Log::open_on(volume.after_power_loss(1), SHORT).unwrap();
     assert!(log.reader().map(|record| record.unwrap().payload).eq((0..count).map(record)));
@@ -85,14 +96,27 @@ fn a_cut_missing_or_foreign_segment_is_named_and_nothing_is_changed() {
         let whole = fs::read(segment).unwrap();
         fs::write(segment, &whole[..1_200]).unwrap();
         let found = damage(Log::open(&path));
-        assert!(matches!(found.kind, DamageKind::Cut { .. }) && found.records == (first + 5..first + 10), "{found}");
+        assert!(
+            matches!(found.kind, DamageKind::Cut { .. })
+                && found.records == (first + 5..first + 10),
+            "{found}"
+        );
         fs::remove_file(segment).unwrap();
         assert_eq!(damage(Log::open(&path)).kind, DamageKind::Missing);
         fs::copy(other, segment).unwrap();
-        assert_eq!(damage(Log::open(&path).and_then(|mut log| log.read(first))).kind, DamageKind::Foreign);
+        assert_eq!(
+            damage(Log::open(&path).and_then(|mut log| log.read(first))).kind,
+            DamageKind::Foreign
+        );
         fs::write(segment, whole).unwrap();
     }
-    assert!(Log::open(&path).unwrap().reader().map(|record| record.unwrap().payload).eq((0..30).map(record)));
+    assert!(
+        Log::open(&path)
+            .unwrap()
+            .reader()
+            .map(|record| record.unwrap().payload)
+            .eq((0..30).map(record))
+    );
 }
 
 #[test]

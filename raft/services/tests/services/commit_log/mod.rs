@@ -30,7 +30,11 @@ fn files(folder: &Path, ending: &str) -> Vec<PathBuf> {
 /// Changes the first byte of a text in a file.
 fn flip(file: &Path, text: &str) {
     use std::os::unix::fs::FileExt as _;
-    let at = std::fs::read(file).unwrap().windows(text.len()).position(|bytes| bytes == text.as_bytes()).unwrap();
+    let at = std::fs::read(file)
+        .unwrap()
+        .windows(text.len())
+        .position(|bytes| bytes == text.as_bytes())
+        .unwrap();
     std::fs::File::options().write(true).open(file).unwrap().write_all_at(b"#", at as u64).unwrap();
 }
 

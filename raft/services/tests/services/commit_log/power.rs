@@ -1,4 +1,5 @@
-//! The power fails after each disk operation of the local log, of its recovery, and of a member's checkpoints.
+//! The power fails after each disk operation of the local log, of its recovery, and of a member's
+//! checkpoints.
 
 use std::sync::{Arc, Mutex};
 
@@ -31,7 +32,11 @@ impl Watched {
     /// For each copy since the last call: the files after a kill, and after a power loss.
     fn crashes(&self, seed: u64) -> Vec<Volume> {
         let copies = std::mem::take(&mut *self.1.lock().unwrap());
-        copies.into_iter().zip(0..).flat_map(|(copy, at)| [copy.after_power_loss(seed ^ at), copy]).collect()
+        copies
+            .into_iter()
+            .zip(0..)
+            .flat_map(|(copy, at)| [copy.after_power_loss(seed ^ at), copy])
+            .collect()
     }
 }
 
@@ -47,7 +52,8 @@ enum Step {
 
 fn step() -> impl Strategy<Value = Step> {
     prop_oneof![
-        12 => (prop::collection::vec(prop_oneof![0..3_usize, 0..1_200_usize], 1..5), any::<bool>()).prop_map(|(a, b)| Step::Append(a, b)),
+        12 => (prop::collection::vec(prop_oneof![0..3_usize, 0..1_200_usize], 1..5), any::<bool>())
+            .prop_map(|(a, b)| Step::Append(a, b)),
         2 => any::<prop::sample::Index>().prop_map(Step::Truncate),
         2 => any::<prop::sample::Index>().prop_map(Step::CutTail),
         1 => any::<u8>().prop_map(Step::Reset),
@@ -79,20 +85,26 @@ proptest! {
     #![proptest_config(squall_effort::cases(40))]
 
     #[test]
-    fn the_local_log_survives_a_power_loss_at_every_operation(steps in prop::collection::vec(step(), 1..25), seed: u64) {
+    fn the_local_log_survives_a_power_loss_at_every_operation(
+        steps in prop::collection::vec(step(), 1..25), seed: u64
+    ) {
         let (disk, mut after) = (Watched::default(), Expected::default());
         let mut log = Log::open_on(disk.clone(), SHORT).unwrap();
         for (step, fill) in steps.into_iter().zip(0_u8..) {
             let mut before = after.clone();
             match &step {
                 Step::Append(lengths, syncs) => {
-                    let records = Vec::from_iter(lengths.iter().map(|len| Bytes::from(vec![fill; *len])));
-                    if *syncs { log.append_batch(&records) } else { log.append_unsynced(&records) }.unwrap();
+                    let records =
+                        Vec::from_iter(lengths.iter().map(|len| Bytes::from(vec![fill; *len])));
+                    if *syncs { log.append_batch(&records) } else {
+                        log.append_unsynced(&records)
+                    }.unwrap();
                     after.records.extend(records);
                     before.records.clone_from(&after.records);
                 }
                 Step::Truncate(at) => {
-                    after.lowest += after.records.drain(..at.index(after.records.len() + 1)).count() as u64;
+                    after.lowest += after.records.drain(..at.index(after.records.len() + 1))
+                        .count() as u64;
                     log.truncate(after.lowest).unwrap();
                 }
                 Step::CutTail(at) => {
@@ -106,7 +118,8 @@ proptest! {
                 Step::Restart => log = Log::open_on(disk.clone(), SHORT).unwrap(),
                 Step::Remove => {
                     log.remove().unwrap();
-                    (log, after) = (Log::open_on(disk.clone(), SHORT).unwrap(), Expected::default());
+                    (log, after) =
+                        (Log::open_on(disk.clone(), SHORT).unwrap(), Expected::default());
                 }
             }
             if !matches!(step, Step::Append(_, false)) {
@@ -116,7 +129,11 @@ proptest! {
             for crashed in disk.crashes(seed) {
                 let recovering = Watched(crashed, Arc::default());
                 let found = content(recovering.clone());
-                prop_assert_eq!(&content(recovering.0.after_power_loss(!seed)), &found, "a start makes its records durable");
+                prop_assert_eq!(
+                    &content(recovering.0.after_power_loss(!seed)),
+                    &found,
+                    "a start makes its records durable"
+                );
                 for found in recovering.crashes(!seed).into_iter().map(content).chain([found]) {
                     prop_assert!(before.allows(&found) || after.allows(&found), "within {step:?}");
                 }
@@ -127,7 +144,9 @@ proptest! {
 
 fn parts(machine: &CommitLog) -> Vec<Bytes> {
     let first = machine.save(None);
-    std::iter::successors(first, |part| Some(machine.save(Some(part.next.as_ref()?)).unwrap())).map(|part| part.bytes).collect()
+    std::iter::successors(first, |part| Some(machine.save(Some(part.next.as_ref()?)).unwrap()))
+        .map(|part| part.bytes)
+        .collect()
 }
 
 #[test]
@@ -150,12 +169,26 @@ fn a_member_starts_from_a_whole_checkpoint_and_a_view_outlasts_its_records() {
         machine.persist(&|| vec![turn]);
         assert_eq!(parts(&view), before.1);
         let after = (Some(Bytes::from(vec![turn])), parts(&machine));
-        let start = |volume| CommitLog::open_on(volume, SHORT).map(|it| (it.persisted(), parts(&it))).unwrap();
-        assert!(disk.crashes(turn.into()).into_iter().map(start).all(|found| found == before || found == after), "turn {turn}");
+        let start = |volume| {
+            CommitLog::open_on(volume, SHORT).map(|it| (it.persisted(), parts(&it))).unwrap()
+        };
+        assert!(
+            disk.crashes(turn.into())
+                .into_iter()
+                .map(start)
+                .all(|found| found == before || found == after),
+            "turn {turn}"
+        );
         assert!((0..20).all(|seed| start(disk.0.after_power_loss(seed)) == after), "turn {turn}");
         before = after;
     }
     machine.persist(&Vec::new);
-    let Ok(DiskReply::Files(files)) = disk.clone().execute(&DiskOp::List) else { panic!("it has files") };
-    assert_eq!(files.iter().filter(|(name, _)| name.0.ends_with("state.0")).count(), 1, "older generations are gone");
+    let Ok(DiskReply::Files(files)) = disk.clone().execute(&DiskOp::List) else {
+        panic!("it has files")
+    };
+    assert_eq!(
+        files.iter().filter(|(name, _)| name.0.ends_with("state.0")).count(),
+        1,
+        "older generations are gone"
+    );
 }

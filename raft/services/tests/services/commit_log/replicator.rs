@@ -1,4 +1,5 @@
-//! Replicators on disks that lose power, with a network in memory; and their mistakes on real ports.
+//! Replicators on disks that lose power, with a network in memory; and their mistakes on real
+//! ports.
 
 use squall_raft::server::network::MemNetwork;
 use squall_services::commit_log::{Log, LogOptions, Replicator, ReplicatorError};
@@ -10,7 +11,13 @@ use crate::{soon, until};
 
 async fn start(network: &MemNetwork, name: &str, volume: &Volume) -> Replicator {
     let address = format!("{name}:1");
-    Replicator::builder("", name).disk(volume.clone()).network(network.at(&address)).listen(address).start().await.unwrap()
+    Replicator::builder("", name)
+        .disk(volume.clone())
+        .network(network.at(&address))
+        .listen(address)
+        .start()
+        .await
+        .unwrap()
 }
 
 /// All records of a server, once it has at least so many.
@@ -23,7 +30,13 @@ async fn records(server: &Replicator, count: usize) -> Vec<String> {
 }
 
 async fn until_trouble(server: &Replicator, text: &str) {
-    until(async || server.sources().await.unwrap()[0].trouble.as_ref().is_some_and(|trouble| trouble.contains(text))).await;
+    until(async || {
+        server.sources().await.unwrap()[0]
+            .trouble
+            .as_ref()
+            .is_some_and(|trouble| trouble.contains(text))
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -50,11 +63,15 @@ async fn servers_that_follow_each_other_copy_each_record_once_through_power_loss
         }
     }
     for server in &servers {
-        until(async || server.sources().await.unwrap().iter().all(|source| source.offset >= 180)).await;
+        until(async || server.sources().await.unwrap().iter().all(|source| source.offset >= 180))
+            .await;
         let all = records(server, 180).await;
         for name in names {
             assert!(
-                all.iter().filter(|it| it.starts_with(name)).cloned().eq((0..60).map(|turn| format!("{name}{turn}"))),
+                all.iter()
+                    .filter(|it| it.starts_with(name))
+                    .cloned()
+                    .eq((0..60).map(|turn| format!("{name}{turn}"))),
                 "{all:?}"
             );
         }
@@ -111,19 +128,33 @@ async fn truncated_records_are_counted_as_missed_and_never_copied_again() {
 #[tokio::test(flavor = "multi_thread")]
 async fn each_mistake_is_named() {
     let path = folder("replicator");
-    let start = async |folder, name, address| Replicator::builder(path.join(folder), name).listen(address).start().await;
-    assert!(start("a", "a", "0.0.0.0:0").await.unwrap_err().to_string().contains("trust_the_network"));
-    let (a, b) = (start("a", "a", "127.0.0.1:0").await.unwrap(), start("b", "b", "127.0.0.1:0").await.unwrap());
+    let start = async |folder, name, address| {
+        Replicator::builder(path.join(folder), name).listen(address).start().await
+    };
+    assert!(
+        start("a", "a", "0.0.0.0:0").await.unwrap_err().to_string().contains("trust_the_network")
+    );
+    let (a, b) = (
+        start("a", "a", "127.0.0.1:0").await.unwrap(),
+        start("b", "b", "127.0.0.1:0").await.unwrap(),
+    );
     let address = a.address().unwrap();
     a.append("one").await.unwrap();
     for (name, address) in [("b", address), ("", address), ("a", "127.0.0.1"), ("a", "a/b:1")] {
-        assert!(matches!(b.join(name, address).await, Err(ReplicatorError::Settings(_))), "{name} {address}");
+        assert!(
+            matches!(b.join(name, address).await, Err(ReplicatorError::Settings(_))),
+            "{name} {address}"
+        );
     }
     b.join("c", address).await.unwrap();
     until_trouble(&b, r#"found the server "a", expected "c""#).await;
     assert_eq!(b.range().await, Ok(0..0));
 
-    for bytes in [b"GET / HTTP/1.1\r\n", b"SQUALREP\x01\0\0\0\xff\xff\xff\xff", b"SQUALREP\x01\0\0\0\0\0\0\0"] {
+    for bytes in [
+        b"GET / HTTP/1.1\r\n",
+        b"SQUALREP\x01\0\0\0\xff\xff\xff\xff",
+        b"SQUALREP\x01\0\0\0\0\0\0\0",
+    ] {
         let mut stranger = tokio::net::TcpStream::connect(address).await.unwrap();
         stranger.write_all(bytes).await.unwrap();
         assert_eq!(soon(stranger.read(&mut [0])).await.unwrap(), 0);
@@ -131,14 +162,24 @@ async fn each_mistake_is_named() {
     b.join("a", address).await.unwrap();
     assert_eq!(records(&b, 1).await, ["one"]);
 
-    assert_eq!(tokio::join!(a.next_batch(1), a.close(), a.close()), (Err(ReplicatorError::Closed), Ok(()), Ok(())));
-    assert!(start("a", "b", "127.0.0.1:0").await.unwrap_err().to_string().contains(r#"found the log of the server "a""#));
+    assert_eq!(
+        tokio::join!(a.next_batch(1), a.close(), a.close()),
+        (Err(ReplicatorError::Closed), Ok(()), Ok(()))
+    );
+    assert!(
+        start("a", "b", "127.0.0.1:0")
+            .await
+            .unwrap_err()
+            .to_string()
+            .contains(r#"found the log of the server "a""#)
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_log_at_a_source_counts_the_records_that_it_has_removed() {
     let network = MemNetwork::new();
-    let (source, copy) = (start(&network, "a", &Volume::new()).await, start(&network, "b", &Volume::new()).await);
+    let (source, copy) =
+        (start(&network, "a", &Volume::new()).await, start(&network, "b", &Volume::new()).await);
     source.append_batch(&["old"; 5]).await.unwrap();
     copy.join("a", "a:1").await.unwrap();
     records(&copy, 5).await;

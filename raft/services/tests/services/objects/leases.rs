@@ -1,4 +1,5 @@
-//! Leases on the real clock. A busy machine only makes them later, and these tests ask that they are not early.
+//! Leases on the real clock. A busy machine only makes them later, and these tests ask that they
+//! are not early.
 
 use std::time::Duration;
 

@@ -22,8 +22,12 @@ fn volume(mib: u64) -> MemDisk {
 async fn cluster(disks: &[MemDisk]) -> (Vec<Raft<Objects>>, Store) {
     let (network, mut members) = (MemNetwork::new(), Vec::new());
     for (at, disk) in disks.iter().enumerate() {
-        let builder = Raft::builder("").in_memory(&network, &format!("n{at}:1"), disk.clone()).join("n0:1");
-        let builder = builder.at_new_address(true).election_timeout(Duration::from_millis(500)).join_within(LONG);
+        let builder =
+            Raft::builder("").in_memory(&network, &format!("n{at}:1"), disk.clone()).join("n0:1");
+        let builder = builder
+            .at_new_address(true)
+            .election_timeout(Duration::from_millis(500))
+            .join_within(LONG);
         members.push(builder.start().await.unwrap().within(LONG));
     }
     let store = Store::at(&members[disks.len() - 1]).unwrap();

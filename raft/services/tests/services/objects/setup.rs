@@ -28,8 +28,13 @@ impl Cluster {
 
     /// Snapshots are frequent, and no entries trail them.
     fn starting(&self, at: usize) -> impl Future<Output = Raft<Objects>> + use<> {
-        let builder = Raft::builder("").in_memory(&self.network, &self.list[at], self.disks[at].clone()).join(&self.list);
-        let builder = builder.join_within(LONG).snapshot_every(50).tune(|config| config.snapshots.trailing_entries = 0);
+        let builder = Raft::builder("")
+            .in_memory(&self.network, &self.list[at], self.disks[at].clone())
+            .join(&self.list);
+        let builder = builder
+            .join_within(LONG)
+            .snapshot_every(50)
+            .tune(|config| config.snapshots.trailing_entries = 0);
         async { builder.start().await.unwrap().within(LONG) }
     }
 
@@ -43,7 +48,9 @@ impl Cluster {
 
     pub async fn leader(&self) -> usize {
         loop {
-            let leads = |member: &Option<Raft<_>>| member.as_ref().is_some_and(|member| member.status().is_leader());
+            let leads = |member: &Option<Raft<_>>| {
+                member.as_ref().is_some_and(|member| member.status().is_leader())
+            };
             match self.members.iter().position(leads) {
                 Some(leader) => return leader,
                 None => tokio::time::sleep(Duration::from_millis(10)).await,

@@ -44,7 +44,8 @@ async fn a_watch_misses_nothing_while_each_member_restarts_and_gets_a_snapshot()
 async fn a_slow_watch_delays_nobody_and_is_told_when_it_is_too_old() {
     let store = single().await;
     store.configure(Settings::default().with_history(20, 1 << 20)).await.unwrap();
-    let [mut slow, mut quick, mut quiet] = ["a", "a", "quiet"].map(|key| store.watch(key, Revision(2)));
+    let [mut slow, mut quick, mut quiet] =
+        ["a", "a", "quiet"].map(|key| store.watch(key, Revision(2)));
     let mut future = store.watch("a", Revision(50));
     for round in 2..100 {
         store.put("a", "").await.unwrap();
@@ -54,13 +55,17 @@ async fn a_slow_watch_delays_nobody_and_is_told_when_it_is_too_old() {
         }
     }
     assert_eq!(next(&mut slow).await, "2: a=");
-    let too_old = Err(Error::Compacted { found: Revision(3), oldest: Revision(79), newest: Revision(99) });
+    let too_old =
+        Err(Error::Compacted { found: Revision(3), oldest: Revision(79), newest: Revision(99) });
     assert_eq!([soon(slow.next()).await, soon(slow.next()).await], [too_old.clone(), too_old]);
     store.put("quiet", "").await.unwrap();
     assert_eq!(next(&mut quiet).await, "100: quiet=");
 
     let mut oldest = store.watch_with_previous("a", Revision(80));
-    assert_eq!(soon(oldest.next()).await.unwrap().events[0].previous.as_ref().unwrap().modified, Revision(79));
+    assert_eq!(
+        soon(oldest.next()).await.unwrap().events[0].previous.as_ref().unwrap().modified,
+        Revision(79)
+    );
 }
 
 #[tokio::test]
@@ -68,7 +73,14 @@ async fn a_revision_that_is_longer_than_many_pages_comes_whole() {
     let store = single().await;
     let key = |number: usize| format!("{number:05}");
     for thousand in 0..10 {
-        store.txn((0..1_000).map(|at| Op::put(key(thousand * 1_000 + at), "")).fold(Txn::new(), Txn::then)).await.unwrap();
+        store
+            .txn(
+                (0..1_000)
+                    .map(|at| Op::put(key(thousand * 1_000 + at), ""))
+                    .fold(Txn::new(), Txn::then),
+            )
+            .await
+            .unwrap();
     }
     store.delete(Keys::all()).await.unwrap();
     store.put(key(1), "again").await.unwrap();
@@ -86,14 +98,26 @@ async fn a_revision_that_is_longer_than_many_pages_comes_whole() {
 async fn thousands_of_watches_of_one_client_all_get_their_events() {
     let cluster = Cluster::of(1).await;
     let store = cluster.outside().await;
-    let mut watches = Vec::from_iter((0..3_000).map(|number| store.watch((number % 1_500).to_string(), Revision(2))));
+    let mut watches = Vec::from_iter(
+        (0..3_000).map(|number| store.watch((number % 1_500).to_string(), Revision(2))),
+    );
     for first in [0, 750] {
-        store.txn((first..first + 750).map(|number| Op::put(number.to_string(), "")).fold(Txn::new(), Txn::then)).await.unwrap();
+        store
+            .txn(
+                (first..first + 750)
+                    .map(|number| Op::put(number.to_string(), ""))
+                    .fold(Txn::new(), Txn::then),
+            )
+            .await
+            .unwrap();
     }
     for (number, watch) in watches.iter_mut().enumerate() {
         assert_eq!(next(watch).await, format!("{}: {}=", 2 + number % 1_500 / 750, number % 1_500));
     }
-    assert!(matches!(store.watch([0; 5_000], Revision(1)).next().await, Err(Error::TooLarge { .. })));
+    assert!(matches!(
+        store.watch([0; 5_000], Revision(1)).next().await,
+        Err(Error::TooLarge { .. })
+    ));
 }
 
 #[tokio::test]
@@ -105,7 +129,10 @@ async fn a_deletion_that_is_larger_than_the_history_ends_only_its_own_watches() 
         store.txn((0..1_000).map(|at| key(folder, at)).fold(Txn::new(), Txn::then)).await.unwrap();
     }
     let from = store.put("m", "before").await.unwrap();
-    store.txn(Txn::new().then(Op::delete(Keys::prefix("a"))).then(Op::delete(Keys::prefix("z")))).await.unwrap();
+    store
+        .txn(Txn::new().then(Op::delete(Keys::prefix("a"))).then(Op::delete(Keys::prefix("z"))))
+        .await
+        .unwrap();
     assert_eq!(store.put("m", "after").await, store.usage().await.map(|usage| usage.oldest));
     let mut watch = store.watch(Keys::prefix("m"), from);
     assert_eq!([next(&mut watch).await, next(&mut watch).await], ["4: m=before", "6: m=after"]);
@@ -117,8 +144,11 @@ async fn a_deletion_that_is_larger_than_the_history_ends_only_its_own_watches() 
 #[tokio::test]
 async fn idle_watches_are_not_sent_again_for_each_write() {
     let cluster = Cluster::of(1).await;
-    let (store, received) = (cluster.outside().await, || cluster.members[0].as_ref().unwrap().stats().bytes_received);
-    let mut watches = Vec::from_iter((0..1_000).map(|number| store.watch(Keys::prefix(format!("{number}/")), Revision(2))));
+    let (store, received) =
+        (cluster.outside().await, || cluster.members[0].as_ref().unwrap().stats().bytes_received);
+    let mut watches = Vec::from_iter(
+        (0..1_000).map(|number| store.watch(Keys::prefix(format!("{number}/")), Revision(2))),
+    );
     let mut counts = Vec::new();
     for (number, watch) in watches.iter_mut().enumerate().take(20) {
         let revision = store.put(format!("{number}/key"), "").await.unwrap();

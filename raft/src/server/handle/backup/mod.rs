@@ -1,9 +1,11 @@
 //! A backup of a running cluster, and the folder of a new cluster that begins with one.
 //!
-//! A backup is the magic `SQUALLBK`, one [record](crate::store::snapshot) with the name of the state machine, and the file of a
-//! snapshot. The name is empty if the members have no handle. Each record has a checksum, and the last one marks the end.
+//! A backup is the magic `SQUALLBK`, one [record](crate::store::snapshot) with the name of the
+//! state machine, and the file of a snapshot. The name is empty if the members have no handle. Each
+//! record has a checksum, and the last one marks the end.
 //!
-//! Not here: the member whose snapshot is taken ([`self::source`]), the log of the new folder ([`crate::store::revival`]).
+//! Not here: the member whose snapshot is taken ([`self::source`]), the log of the new folder
+//! ([`crate::store::revival`]).
 
 pub(super) mod source;
 
@@ -40,15 +42,17 @@ pub struct Backup<E: Env> {
     /// The bytes before the snapshot and the result of the first read, until they are taken.
     ahead: VecDeque<Result<Option<Bytes>, Failure>>,
     offset: u64,
-    /// True once the first record has named `last` or a newer entry. A disk may return an older snapshot, whose checksums are right.
+    /// True once the first record has named `last` or a newer entry. A disk may return an older
+    /// snapshot, whose checksums are right.
     has_header: bool,
     /// `None` after the last record.
     records: Option<Records>,
 }
 
 impl<E: Env> ClusterClient<E> {
-    /// Begins a backup that has every command that was answered before this call. The leader takes a snapshot for it, or another
-    /// member if the leader cannot. The time limit counts only the time without progress.
+    /// Begins a backup that has every command that was answered before this call. The leader takes
+    /// a snapshot for it, or another member if the leader cannot. The time limit counts only the
+    /// time without progress.
     ///
     /// # Errors
     /// Those of [`Self::barrier`] and [`Self::snapshot`].
@@ -81,8 +85,9 @@ impl<E: Env> Backup<E> {
     /// The next bytes; `None` when the backup is whole and all its checksums were right.
     ///
     /// # Errors
-    /// [`Refused::NoSnapshot`] if the snapshot is damaged, or the member has dropped it. A member keeps a replaced snapshot
-    /// for a minute after each call, unless it restarts or is short of room. A new backup may succeed.
+    /// [`Refused::NoSnapshot`] if the snapshot is damaged, or the member has dropped it. A member
+    /// keeps a replaced snapshot for a minute after each call, unless it restarts or is short of
+    /// room. A new backup may succeed.
     pub async fn next(&mut self) -> Result<Option<Bytes>, Failure> {
         match self.ahead.pop_front() {
             Some(ahead) => ahead,
@@ -102,8 +107,12 @@ impl<E: Env> Backup<E> {
                     Ok(header) if is_first && header.last.index > self.last.index => {
                         (self.last, self.has_header) = (header.last, true);
                     }
-                    Ok(header) if header.last != self.last => return Err(Failure::Refused(Refused::NoSnapshot)),
-                    Err(SnapshotFault::Damaged) => return Err(Failure::Refused(Refused::NoSnapshot)),
+                    Ok(header) if header.last != self.last => {
+                        return Err(Failure::Refused(Refused::NoSnapshot));
+                    }
+                    Err(SnapshotFault::Damaged) => {
+                        return Err(Failure::Refused(Refused::NoSnapshot));
+                    }
                     _ => self.has_header = true,
                 },
                 Ok(Some(record)) if is_last(&record) => break self.records = None,
@@ -120,7 +129,8 @@ impl<E: Env> Backup<E> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Restored {
-    /// The new cluster. It has another id than the old one, so old members and clients cannot mix with it.
+    /// The new cluster. It has another id than the old one, so old members and clients cannot mix
+    /// with it.
     pub cluster: ClusterId,
     /// The member.
     pub node: NodeId,
@@ -130,7 +140,8 @@ pub struct Restored {
     pub machine: Option<String>,
 }
 
-/// The reason why a backup was not restored. No member can start in a folder that was written in part.
+/// The reason why a backup was not restored. No member can start in a folder that was written in
+/// part.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum RestoreFailure {
@@ -157,20 +168,33 @@ impl From<SnapshotFault> for RestoreFailure {
     }
 }
 
-/// Writes the first member of a new cluster into an empty folder. Start a handle there, and let the others join it. This blocks.
+/// Writes the first member of a new cluster into an empty folder. Start a handle there, and let the
+/// others join it. This blocks.
 ///
 /// # Errors
 /// See [`RestoreFailure`].
-pub fn restore(mut backup: impl Read, Folder { boot, mut files }: Folder) -> Result<Restored, RestoreFailure> {
+pub fn restore(
+    mut backup: impl Read,
+    Folder { boot, mut files }: Folder,
+) -> Result<Restored, RestoreFailure> {
     if files.execute(&DiskOp::List) != Ok(DiskReply::Files(Vec::new())) {
-        return Err(RestoreFailure::Folder(format!("{}: found files, expected an empty folder", files.folder().display())));
+        return Err(RestoreFailure::Folder(format!(
+            "{}: found files, expected an empty folder",
+            files.folder().display()
+        )));
     }
     let env = Native::without_disk();
-    let restored = restore_into(&mut backup, ClusterId(draw(&env, 15)), draw_id(&env), boot, &mut |op| files.execute(op));
+    let restored =
+        restore_into(&mut backup, ClusterId(draw(&env, 15)), draw_id(&env), boot, &mut |op| {
+            files.execute(op)
+        });
     restored.map_err(|failure| match failure {
-        RestoreFailure::Folder(why) => RestoreFailure::Folder(
-            files.last_failure().map_or_else(|| format!("{}: {why}", files.folder().display()), ToString::to_string),
-        ),
+        RestoreFailure::Folder(why) => {
+            RestoreFailure::Folder(files.last_failure().map_or_else(
+                || format!("{}: {why}", files.folder().display()),
+                ToString::to_string,
+            ))
+        }
         other => other,
     })
 }
@@ -205,9 +229,13 @@ pub fn restore_into(
         let bytes = rest.take().map_or_else(&mut read, Ok).map_err(|error| unread = Some(error));
         bytes.map(DiskReply::Bytes).or(Err(DiskError::Io))
     };
-    let written = begin_with_snapshot(&header, identity, boot, &mut old, new)
-        .map_err(Some)
-        .and_then(|()| machine.iter().try_for_each(|machine| write_record(identity, machine, new)).or(Err(None)));
+    let written =
+        begin_with_snapshot(&header, identity, boot, &mut old, new).map_err(Some).and_then(|()| {
+            machine
+                .iter()
+                .try_for_each(|machine| write_record(identity, machine, new))
+                .or(Err(None))
+        });
     match (written, unread) {
         (Ok(()), _) => Ok(Restored { cluster, node, index: header.last.index, machine }),
         (_, Some(error)) => Err(RestoreFailure::Read(error)),
@@ -216,16 +244,29 @@ pub fn restore_into(
     }
 }
 
-/// Gives a [revived](crate::store::revival) folder the record of a handle, if the old folder has one. Returns whether it has.
+/// Gives a [revived](crate::store::revival) folder the record of a handle, if the old folder has
+/// one. Returns whether it has.
 ///
 /// # Errors
 /// If the new folder cannot be written.
 #[doc(hidden)]
-pub fn revive_record(old: &mut Execute<'_>, identity: Identity, new: &mut Execute<'_>) -> Result<bool, DiskError> {
+pub fn revive_record(
+    old: &mut Execute<'_>,
+    identity: Identity,
+    new: &mut Execute<'_>,
+) -> Result<bool, DiskError> {
     let Ok(DiskReply::Bytes(bytes)) = old(&Record::read()) else { return Ok(false) };
-    Record::decode(&bytes).map_or(Ok(false), |record| write_record(identity, &record.machine, new).map(|()| true))
+    Record::decode(&bytes)
+        .map_or(Ok(false), |record| write_record(identity, &record.machine, new).map(|()| true))
 }
 
-fn write_record(Identity { cluster, me }: Identity, machine: &str, new: &mut Execute<'_>) -> Result<(), DiskError> {
-    Record::of_bootstrapper(cluster, me.node, machine.to_owned()).writes().iter().try_for_each(|op| new(op).map(drop))
+fn write_record(
+    Identity { cluster, me }: Identity,
+    machine: &str,
+    new: &mut Execute<'_>,
+) -> Result<(), DiskError> {
+    Record::of_bootstrapper(cluster, me.node, machine.to_owned())
+        .writes()
+        .iter()
+        .try_for_each(|op| new(op).map(drop))
 }

@@ -1,8 +1,10 @@
-//! Gets a snapshot for a backup: from the leader, or else from another member that has applied as much.
+//! Gets a snapshot for a backup: from the leader, or else from another member that has applied as
+//! much.
 //!
-//! A member refuses a snapshot during an upgrade, and if its state cannot be decoded again. Older releases do not check a large
-//! state. So they are asked last, and not at all if another member may have found the state unreadable.
-//! If only an upgrade is in the way, a member exports its state without writing a snapshot (`shared_node/exports.rs`).
+//! A member refuses a snapshot during an upgrade, and if its state cannot be decoded again. Older
+//! releases do not check a large state. So they are asked last, and not at all if another member
+//! may have found the state unreadable. If only an upgrade is in the way, a member exports its
+//! state without writing a snapshot (`shared_node/exports.rs`).
 //!
 //! Not here: the bytes of a backup ([`crate::server::handle::backup`]).
 
@@ -28,18 +30,27 @@ const NO_SNAPSHOT: Failure = Failure::Refused(Refused::NoSnapshot);
 impl<E: Env> ClusterClient<E> {
     /// The status of a member whose snapshot has every command that was answered before this call.
     #[inline(never)]
-    pub(in crate::server::handle) fn snapshot_for_backup(&self) -> Boxed<'_, Result<Status, Failure>> {
+    pub(in crate::server::handle) fn snapshot_for_backup(
+        &self,
+    ) -> Boxed<'_, Result<Status, Failure>> {
         Box::pin(async move {
             let leader = self.leader_after_its_work().await?;
-            let mut members = Vec::from_iter(leader.members.iter().filter(|member| member.kind != Kind::Witness));
+            let mut members =
+                Vec::from_iter(leader.members.iter().filter(|member| member.kind != Kind::Witness));
             let odd = self.outvoted(&leader, members.len()).await;
             members.retain(|member| !odd.contains(&member.id));
             members.sort_by_key(|member| (member.id != leader.id, member.lag));
             let (mut first_failure, mut unchecked, mut is_in_doubt) = (None, Vec::new(), false);
             let mut upgraded = Vec::new();
             for member in members {
-                let status = if member.id == leader.id { Ok(leader.clone()) } else { self.status(member.id).await };
-                let Some(status) = status.ok().filter(|status| status.role.is_some()) else { continue };
+                let status = if member.id == leader.id {
+                    Ok(leader.clone())
+                } else {
+                    self.status(member.id).await
+                };
+                let Some(status) = status.ok().filter(|status| status.role.is_some()) else {
+                    continue;
+                };
                 if !checks_snapshots(&status) {
                     unchecked.push(member.id);
                     continue;
@@ -48,7 +59,8 @@ impl<E: Env> ClusterClient<E> {
                     return Ok(status);
                 }
                 let mut taken = self.snapshot_including(member.id, leader.applied_index).await;
-                // A state machine with files may have come upon damage, which it repairs from the others.
+                // A state machine with files may have come upon damage, which it repairs from the
+                // others.
                 if status.version.is_none() && taken.as_ref().err() == Some(&NO_SNAPSHOT) {
                     self.env().sleep_until(self.env().now().plus_ns(REPAIR_NS)).await;
                     taken = self.snapshot_including(member.id, leader.applied_index).await;
@@ -56,7 +68,10 @@ impl<E: Env> ClusterClient<E> {
                 match taken {
                     Ok(status) => return Ok(status),
                     Err(failure) => {
-                        upgraded.extend((failure == NO_SNAPSHOT && is_held_by_upgrade(&status)).then_some(member.id));
+                        upgraded.extend(
+                            (failure == NO_SNAPSHOT && is_held_by_upgrade(&status))
+                                .then_some(member.id),
+                        );
                         is_in_doubt |= may_be_unreadable(&status, &failure);
                         first_failure.get_or_insert(failure);
                     }
@@ -81,16 +96,24 @@ impl<E: Env> ClusterClient<E> {
 
     /// The members whose state differs from one that most of so many members have.
     async fn outvoted(&self, leader: &Status, members: usize) -> Vec<NodeId> {
-        let differing = |status: &Status| Vec::from_iter(status.members.iter().filter_map(|it| it.differs_at.and(Some(it.id))));
+        let differing = |status: &Status| {
+            Vec::from_iter(status.members.iter().filter_map(|it| it.differs_at.and(Some(it.id))))
+        };
         if differing(leader).is_empty() || mutant!(BackupOfDivergedLeader) {
             return Vec::new();
         }
         let statuses = self.statuses().await.into_iter().filter_map(|(.., status)| status.ok());
-        let views = Vec::from_iter(statuses.filter(checks_snapshots).map(|status| differing(&status)));
-        views.iter().find(|view| 2 * views.iter().filter(|other| other == view).count() > members).cloned().unwrap_or_default()
+        let views =
+            Vec::from_iter(statuses.filter(checks_snapshots).map(|status| differing(&status)));
+        views
+            .iter()
+            .find(|view| 2 * views.iter().filter(|other| other == view).count() > members)
+            .cloned()
+            .unwrap_or_default()
     }
 
-    /// The status of the leader after a barrier, which has to wait while the leader encodes an earlier snapshot.
+    /// The status of the leader after a barrier, which has to wait while the leader encodes an
+    /// earlier snapshot.
     async fn leader_after_its_work(&self) -> Result<Status, Failure> {
         let mut timeout = self.timeout();
         loop {
@@ -99,7 +122,8 @@ impl<E: Env> ClusterClient<E> {
                 result => return result,
             };
             if let Some(leader) = self.presumed_leader().await {
-                // Its work may have ended a moment ago, so the first sight of a leader counts as progress.
+                // Its work may have ended a moment ago, so the first sight of a leader counts as
+                // progress.
                 timeout.reach(self.env().now(), ());
                 if is_at_work(&leader) {
                     timeout.work(self.env().now());
@@ -126,12 +150,17 @@ impl<E: Env> ClusterClient<E> {
         }
     }
 
-    /// Lets a member export a state that includes an entry. Returns its status, with the export as its snapshot.
+    /// Lets a member export a state that includes an entry. Returns its status, with the export as
+    /// its snapshot.
     async fn export_including(&self, node: NodeId, index: LogIndex) -> Result<Status, Failure> {
         let export = async {
             let status = self.status_when(node, |_| true).await;
-            let header = self.within(Duration::MAX).read_snapshot(node, LogId::new(0, index.0), 0).await?;
-            Ok(Status { snapshot: SnapshotHeader::decode(&header).or(Err(NO_SNAPSHOT))?.last, ..status })
+            let header =
+                self.within(Duration::MAX).read_snapshot(node, LogId::new(0, index.0), 0).await?;
+            Ok(Status {
+                snapshot: SnapshotHeader::decode(&header).or(Err(NO_SNAPSHOT))?.last,
+                ..status
+            })
         };
         tokio::select! {
             biased;
@@ -157,15 +186,22 @@ impl<E: Env> ClusterClient<E> {
             env.sleep_until(env.now().plus_ns(LOOK_NS)).await;
             let status = self.status(node).await;
             if let Some(status) = status.as_ref().ok().filter(|status| status.role.is_some()) {
-                timeout.reach(env.now(), (status.applied_index.min(index), status.snapshot_bytes_done));
-                // A member that has applied the entry works on the request, though older releases show nothing of that.
+                timeout.reach(
+                    env.now(),
+                    (status.applied_index.min(index), status.snapshot_bytes_done),
+                );
+                // A member that has applied the entry works on the request, though older releases
+                // show nothing of that.
                 if status.snapshot_bytes_done.is_some() || status.applied_index >= index {
                     timeout.work(env.now());
                 }
             }
             if timeout.left_ns(env.now()) == 0 {
                 let idle = |status| {
-                    Failure::Address(format!("found no progress in time, expected a snapshot up to entry {index}; {status}"))
+                    Failure::Address(format!(
+                        "found no progress in time, expected a snapshot up to entry {index}; \
+                         {status}"
+                    ))
                 };
                 return status.map_or_else(|failure| failure, idle);
             }
@@ -185,13 +221,17 @@ const fn checks_snapshots(status: &Status) -> bool {
 
 /// A state may also wait for the second format, which only the problem shows.
 fn is_held_by_upgrade(status: &Status) -> bool {
-    status.version > status.cluster_version || status.problems.iter().any(|problem| problem.kind == ProblemKind::Upgrade)
+    status.version > status.cluster_version
+        || status.problems.iter().any(|problem| problem.kind == ProblemKind::Upgrade)
 }
 
-/// Returns whether the state itself may be the reason why a member with this status has taken no snapshot.
+/// Returns whether the state itself may be the reason why a member with this status has taken no
+/// snapshot.
 fn may_be_unreadable(status: &Status, failure: &Failure) -> bool {
     let waits_for_upgrade = status.version > status.cluster_version;
-    !waits_for_upgrade && (*failure == NO_SNAPSHOT || status.problems.iter().any(|problem| problem.kind == ProblemKind::Snapshot))
+    !waits_for_upgrade
+        && (*failure == NO_SNAPSHOT
+            || status.problems.iter().any(|problem| problem.kind == ProblemKind::Snapshot))
 }
 
 #[cfg(test)]

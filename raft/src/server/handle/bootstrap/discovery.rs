@@ -1,13 +1,16 @@
-//! The questions of a node before its server boots. With an empty folder it finds its cluster, or bootstraps one. With a used folder
-//! it looks for copies of that folder, and for its own address.
+//! The questions of a node before its server boots. With an empty folder it finds its cluster, or
+//! bootstraps one. With a used folder it looks for copies of that folder, and for its own address.
 //!
-//! The node asks every address of its list, and answers the same question meanwhile ([`Responder`]).
+//! The node asks every address of its list, and answers the same question meanwhile
+//! ([`Responder`]).
 //!
-//! - If a cluster with a quorum answers, an empty node joins it. So a bootstrapper that has lost its disk joins, too.
-//! - If the [census](super::decision) allows it, the node claims the bootstrap. It then asks all again, and bootstraps only if that
-//!   still holds. Of two nodes that claim at once, at least one sees the other.
-//! - A member that calls stops the bootstrap. The node joins that caller only if its list names no other node, because another
-//!   deployment may have had the address before.
+//! - If a cluster with a quorum answers, an empty node joins it. So a bootstrapper that has lost
+//!   its disk joins, too.
+//! - If the [census](super::decision) allows it, the node claims the bootstrap. It then asks all
+//!   again, and bootstraps only if that still holds. Of two nodes that claim at once, at least one
+//!   sees the other.
+//! - A member that calls stops the bootstrap. The node joins that caller only if its list names no
+//!   other node, because another deployment may have had the address before.
 //!
 //! Not here: the changes that make the node a member ([`crate::server::handle::start::join`]).
 
@@ -54,7 +57,8 @@ pub(in crate::server::handle) struct Search<'a, E> {
     pub given: Option<String>,
     /// The address of its listener.
     pub bound: String,
-    /// The node bootstraps nothing before this time, because members of its former cluster need a moment to dial it.
+    /// The node bootstraps nothing before this time, because members of its former cluster need a
+    /// moment to dial it.
     pub quiet_until: LocalTime,
     /// The reason why its folder forbids a bootstrap, if there is one.
     pub no_bootstrap: Option<String>,
@@ -103,20 +107,37 @@ impl<E: Env> Search<'_, E> {
 
     fn round<'a>(&'a self, seen: &'a [Sighting]) -> Round<'a> {
         let me = lock(&self.responder.answer).process();
-        Round { me, given: self.given.as_deref(), bound: &self.bound, expected: self.settings.expected, seen }
+        Round {
+            me,
+            given: self.given.as_deref(),
+            bound: &self.bound,
+            expected: self.settings.expected,
+            seen,
+        }
     }
 
     /// Asks these names. A node that has found itself in its list tells that list.
     async fn ask(&self, names: &[String], is_listed: bool) -> Vec<Sighting> {
         let own = lock(&self.responder.answer).told.clone();
-        let told = Introduction { takes_any: true, is_privileged: true, list: own.list.filter(|_| is_listed), ..own };
+        let told = Introduction {
+            takes_any: true,
+            is_privileged: true,
+            list: own.list.filter(|_| is_listed),
+            ..own
+        };
         let samples = SAMPLES.max(3 * self.settings.expected.unwrap_or(0));
-        probe::survey(self.env, names, &Question { cluster: ClusterId(0), told, samples, scale: self.scale }).await
+        probe::survey(
+            self.env,
+            names,
+            &Question { cluster: ClusterId(0), told, samples, scale: self.scale },
+        )
+        .await
     }
 
     /// Asks until the node has a cluster and an address.
     pub async fn run(&self, known: Option<&Known>) -> Result<Outcome, BuildError> {
-        let (env, mut pauses) = (self.env, Backoff::new(PAUSE_NS.0, PAUSE_NS.1, self.env.entropy()));
+        let (env, mut pauses) =
+            (self.env, Backoff::new(PAUSE_NS.0, PAUSE_NS.1, self.env.entropy()));
         let (mut tell_at, mut is_listed) = (env.now().plus_ns(TELL_NS), false);
         self.check_own_address().await?;
         loop {
@@ -132,11 +153,18 @@ impl<E: Env> Search<'_, E> {
                     return Ok(Outcome { voters: 0, record, address, seen });
                 }
                 Ok((record, address)) => {
-                    return Ok(Outcome { voters: record.voters.min(round.majority()), record, address, seen });
+                    return Ok(Outcome {
+                        voters: record.voters.min(round.majority()),
+                        record,
+                        address,
+                        seen,
+                    });
                 }
                 Err(Obstacle::Passing(why)) if env.now() < self.until => {
                     if env.now() >= tell_at {
-                        tracing::warn!(target: "squall", node = self.me().0, "waits for a cluster: {why}");
+                        tracing::warn!(
+                            target: "squall", node = self.me().0, "waits for a cluster: {why}"
+                        );
                         tell_at = env.now().plus_ns(TELL_NS);
                     }
                 }
@@ -149,17 +177,24 @@ impl<E: Env> Search<'_, E> {
         }
     }
 
-    /// Checks that no other node answers at this node's address. It would lose its place in the cluster to this one.
+    /// Checks that no other node answers at this node's address. It would lose its place in the
+    /// cluster to this one.
     async fn check_own_address(&self) -> Result<(), BuildError> {
         let seen = self.ask(self.given.as_slice(), false).await;
-        let Some((Sighting { name, .. }, other)) = self.round(&seen).others().next() else { return Ok(()) };
-        Err(BuildError::Settings(format!("advertise: found node {} at {name}, expected the address of this node", other.node)))
+        let Some((Sighting { name, .. }, other)) = self.round(&seen).others().next() else {
+            return Ok(());
+        };
+        Err(BuildError::Settings(format!(
+            "advertise: found node {} at {name}, expected the address of this node",
+            other.node
+        )))
     }
 
     fn own_address(&self, round: Round<'_>, has_peers: bool) -> Result<String, Obstacle> {
         round.own_address(has_peers).map(str::to_owned).ok_or_else(|| {
             let error = BuildError::Settings(format!(
-                "{}listen: found {}, which names no single address of this node; expected `advertise`, or its address in the list of `join`",
+                "{}listen: found {}, which names no single address of this node; expected \
+                 `advertise`, or its address in the list of `join`",
                 troubles(round),
                 self.settings.listen
             ));
@@ -167,43 +202,63 @@ impl<E: Env> Search<'_, E> {
                 return Obstacle::Final(error);
             }
             // A name may resolve late.
-            let has_name = self.settings.list.iter().any(|name| name.parse::<SocketAddr>().is_err());
-            if has_name || round.silent().next().is_some() { Obstacle::Passing(error) } else { Obstacle::Final(error) }
+            let has_name =
+                self.settings.list.iter().any(|name| name.parse::<SocketAddr>().is_err());
+            if has_name || round.silent().next().is_some() {
+                Obstacle::Passing(error)
+            } else {
+                Obstacle::Final(error)
+            }
         })
     }
 
     /// One round of a node whose folder has its cluster.
     async fn resume(&self, round: Round<'_>, known: &Known) -> Result<(Record, String), Obstacle> {
         let Known { record, has_peers, is_new_cluster, has_met_copy } = known;
-        let mut copies = round.others().filter(|(_, card)| (card.cluster, card.node) == (Some(record.cluster), record.me.node));
-        if let Some((seen, copy)) =
-            copies.find(|(_, copy)| *has_met_copy || !copy.told.yields).filter(|_| !mutant!(RestoredCopiesContinue))
+        let mut copies = round.others().filter(|(_, card)| {
+            (card.cluster, card.node) == (Some(record.cluster), record.me.node)
+        });
+        if let Some((seen, copy)) = copies
+            .find(|(_, copy)| *has_met_copy || !copy.told.yields)
+            .filter(|_| !mutant!(RestoredCopiesContinue))
         {
-            // A supervisor starts this node again, also while the other one is down. Only a bootstrapper's folder could lead alone
-            // then.
+            // A supervisor starts this node again, also while the other one is down. Only a
+            // bootstrapper's folder could lead alone then.
             if !has_met_copy && record.is_bootstrapper() {
                 record::note_copy(self.env).await.map_err(Obstacle::Final)?;
             }
             let theirs = seen.status().map_or_else(|_| "starting".to_owned(), cluster_pin::side);
             let sides = format!("that one is {theirs}, and this one has not started");
-            return Err(refuse(split_detection::about_copy(copy.address().unwrap_or(&seen.address), &sides)));
+            return Err(refuse(split_detection::about_copy(
+                copy.address().unwrap_or(&seen.address),
+                &sides,
+            )));
         }
         // A node that works already is compared with this one after the boot.
-        let starting = round.others().filter(|(seen, _)| !seen.status().is_ok_and(|it| it.role.is_some() || it.halted.is_some()));
-        let mut rivals =
-            starting.filter_map(|(seen, card)| Some((&seen.address, card.cluster.filter(|it| *it != record.cluster)?)));
-        if let Some((address, other)) = rivals.next().filter(|_| *is_new_cluster && !mutant!(RestoresSplitCluster)) {
+        let starting = round.others().filter(|(seen, _)| {
+            !seen.status().is_ok_and(|it| it.role.is_some() || it.halted.is_some())
+        });
+        let mut rivals = starting.filter_map(|(seen, card)| {
+            Some((&seen.address, card.cluster.filter(|it| *it != record.cluster)?))
+        });
+        if let Some((address, other)) =
+            rivals.next().filter(|_| *is_new_cluster && !mutant!(RestoresSplitCluster))
+        {
             return Err(refuse(format!(
-                "{address}: found a node of cluster {other} that starts, expected an empty one, because cluster {} begins with this \
-                 folder; restore on one machine only, keep the folders of the others, and start those with new folders",
+                "{address}: found a node of cluster {other} that starts, expected an empty one, \
+                 because cluster {} begins with this folder; restore on one machine only, keep the \
+                 folders of the others, and start those with new folders",
                 record.cluster
             )));
         }
         if *has_met_copy {
-            if round.silent().next().is_some() || round.expected.is_some_and(|nodes| round.nodes().len() < nodes) {
+            if round.silent().next().is_some()
+                || round.expected.is_some_and(|nodes| round.nodes().len() < nodes)
+            {
                 return Err(Obstacle::Passing(BuildError::Contradiction(format!(
-                    "{}this folder has met a copy of itself, so it starts only when the whole list answers without one; start the \
-                     other nodes, or remove {} if this is the one folder to keep",
+                    "{}this folder has met a copy of itself, so it starts only when the whole list \
+                     answers without one; start the other nodes, or remove {} if this is the one \
+                     folder to keep",
                     troubles(round),
                     record::path_of(self.env, record::COPIED)
                 ))));
@@ -219,12 +274,18 @@ impl<E: Env> Search<'_, E> {
     async fn begin(&self, round: Round<'_>) -> Result<(Record, String), Obstacle> {
         let is_ready = self.no_bootstrap.is_none() && self.check_calls(round).is_ok();
         let before = lock(&self.responder.answer).told.bootstrappers;
-        lock(&self.responder.answer).told.bootstrappers = round.bootstrappers_to_announce(before).filter(|_| is_ready);
+        lock(&self.responder.answer).told.bootstrappers =
+            round.bootstrappers_to_announce(before).filter(|_| is_ready);
         let (calls, has_no_list) = (lock(&self.responder.calls).clone(), round.seen.is_empty());
         let former = calls.member.filter(|(_, has_same_list)| {
-            mutant!(JoinAnyCaller) || has_no_list || *has_same_list && round.is_alone() && round.bootstrappers().is_ok()
+            mutant!(JoinAnyCaller)
+                || has_no_list
+                || *has_same_list && round.is_alone() && round.bootstrappers().is_ok()
         });
-        let caller = calls.operator.filter(|_| has_no_list || round.is_listed()).or(former.map(|(member, _)| member));
+        let caller = calls
+            .operator
+            .filter(|_| has_no_list || round.is_listed())
+            .or(former.map(|(member, _)| member));
         let mut seen = self.ask(caller.and_then(|caller| caller.address).as_slice(), false).await;
         seen.extend(round.others().map(|(seen, _)| seen.clone()));
         let result = match self.find_member(&seen).await {
@@ -236,11 +297,17 @@ impl<E: Env> Search<'_, E> {
             Ok((record, address)) => Ok((Record { voters: round.majority(), ..record }, address)),
             Err(Obstacle::Passing(BuildError::Join(why))) => {
                 let told = |seen: &Sighting| match (&seen.card, seen.status()) {
-                    (Ok(card), _) if card.cluster.is_none() => format!("{} waits for a cluster, too; ", seen.address),
+                    (Ok(card), _) if card.cluster.is_none() => {
+                        format!("{} waits for a cluster, too; ", seen.address)
+                    }
                     (_, Ok(status)) => format!("{}: {status}; ", seen.address),
                     (_, Err(why)) => format!("{why}; "),
                 };
-                Err(wait(format!("{}{}{why}", troubles(round), String::from_iter(BTreeSet::from_iter(seen.iter().map(told))))))
+                Err(wait(format!(
+                    "{}{}{why}",
+                    troubles(round),
+                    String::from_iter(BTreeSet::from_iter(seen.iter().map(told)))
+                )))
             }
             Err(other) => Err(other),
         }
@@ -251,23 +318,30 @@ impl<E: Env> Search<'_, E> {
         let answers = probe::answers(seen);
         answers.iter().try_for_each(|(address, status)| self.check(status, address))?;
         if let Some(split) = cluster_pin::split(&answers) {
-            return Err(refuse(format!("{split}; give `join` the nodes of one cluster only, or stop those of the other one")));
+            return Err(refuse(format!(
+                "{split}; give `join` the nodes of one cluster only, or stop those of the other one"
+            )));
         }
-        let Some((reached, status)) = probe::best(&answers).filter(|(_, status)| cluster_pin::is_working(status)) else {
+        let Some((reached, status)) =
+            probe::best(&answers).filter(|(_, status)| cluster_pin::is_working(status))
+        else {
             return Ok(None);
         };
-        // A folder that took the id of a cluster without a quorum would stand in the way of that cluster's revival.
-        let client = ClusterClient::of_sightings(self.env, seen, ClusterPin::of_member(self.scale)).map_err(wait)?;
+        // A folder that took the id of a cluster without a quorum would stand in the way of that
+        // cluster's revival.
+        let client = ClusterClient::of_sightings(self.env, seen, ClusterPin::of_member(self.scale))
+            .map_err(wait)?;
         let left = Duration::from_nanos(self.until.0.saturating_sub(self.env.now().0));
         // A leader applies no barrier while it encodes its state. The join waits for that.
         let is_busy = answers.iter().any(|(_, status)| status.is_leader() && is_at_work(status));
         if !is_busy
             && !mutant!(JoinWithoutQuorum)
-            && let Err(failure) = client.within(left.clamp(QUORUM, self.scale.time(QUORUM))).barrier().await
+            && let Err(failure) =
+                client.within(left.clamp(QUORUM, self.scale.time(QUORUM))).barrier().await
         {
             return Err(wait(format!(
-                "cluster {} cannot take a member: {failure}; start its other members, or if most of them are lost for ever, run \
-                 `squallctl wal revive` on the folder of a survivor",
+                "cluster {} cannot take a member: {failure}; start its other members, or if most \
+                 of them are lost for ever, run `squallctl wal revive` on the folder of a survivor",
                 status.cluster
             )));
         }
@@ -276,11 +350,17 @@ impl<E: Env> Search<'_, E> {
             return Ok(None);
         }
         let voters = status.members.iter().filter(|member| member.kind != Kind::Learner);
-        let Ok(first) = Configuration::of_voters(voters.map(|member| member.id)) else { return Ok(None) };
-        let mut peers =
-            BTreeMap::from_iter(status.members.iter().filter_map(|member| Some((member.id, member.address.clone()?))));
+        let Ok(first) = Configuration::of_voters(voters.map(|member| member.id)) else {
+            return Ok(None);
+        };
+        let mut peers = BTreeMap::from_iter(
+            status.members.iter().filter_map(|member| Some((member.id, member.address.clone()?))),
+        );
         peers.entry(status.id).or_insert_with(|| reached.to_owned());
-        let origin = answers.iter().filter(|(_, other)| cluster_pin::is_working(other)).find_map(|(_, other)| other.origin);
+        let origin = answers
+            .iter()
+            .filter(|(_, other)| cluster_pin::is_working(other))
+            .find_map(|(_, other)| other.origin);
         let me = Peer { node: self.me(), ..Peer::default() };
         Ok(Some(Record {
             cluster: status.cluster,
@@ -312,10 +392,13 @@ impl<E: Env> Search<'_, E> {
     /// Checks that no caller speaks against a bootstrap.
     fn check_calls(&self, round: Round<'_>) -> Result<(), String> {
         let calls = lock(&self.responder.calls).clone();
-        if let Some(Invitation { cluster, address }) = calls.operator.or(calls.member.map(|(member, _)| member)) {
+        if let Some(Invitation { cluster, address }) =
+            calls.operator.or(calls.member.map(|(member, _)| member))
+        {
             return Err(format!(
-                "a member of cluster {cluster} expects a member here, so this node bootstraps none; if this node belongs to that cluster, \
-                 add {} to `join`; if not, give it another address, or its own cluster id with `Builder::cluster`",
+                "a member of cluster {cluster} expects a member here, so this node bootstraps \
+                 none; if this node belongs to that cluster, add {} to `join`; if not, give it \
+                 another address, or its own cluster id with `Builder::cluster`",
                 address.as_deref().unwrap_or("the address of a member")
             ));
         }
@@ -326,22 +409,37 @@ impl<E: Env> Search<'_, E> {
     /// Bootstraps a cluster if it is this node's turn.
     async fn found(&self, round: Round<'_>) -> Result<(Record, String), Obstacle> {
         if !self.settings.bootstraps() {
-            return Err(wait("the folder is empty, and the settings forbid this node to bootstrap a cluster".to_owned()));
+            return Err(wait(
+                "the folder is empty, and the settings forbid this node to bootstrap a cluster"
+                    .to_owned(),
+            ));
         }
-        let bootstrappers = self.check_calls(round).and_then(|()| round.bootstrappers()).map_err(wait)?;
+        let bootstrappers =
+            self.check_calls(round).and_then(|()| round.bootstrappers()).map_err(wait)?;
         let address = self.own_address(round, !round.is_alone())?;
         if self.env.now() < self.quiet_until {
-            let why = "no member has called; a bootstrap waits six election timeouts for that, so `join_within` must be longer";
+            let why = "no member has called; a bootstrap waits six election timeouts for that, so \
+                       `join_within` must be longer";
             return Err(wait(why.to_owned()));
         }
-        self.no_bootstrap.clone().map_or_else(|| round.bootstraps().map_err(wait), |reason| Err(refuse(reason)))?;
-        let (me, cluster) = (self.me(), self.settings.cluster.unwrap_or_else(|| ClusterId(draw(self.env, DRAWN_DIGITS))));
+        self.no_bootstrap
+            .clone()
+            .map_or_else(|| round.bootstraps().map_err(wait), |reason| Err(refuse(reason)))?;
+        let (me, cluster) = (
+            self.me(),
+            self.settings.cluster.unwrap_or_else(|| ClusterId(draw(self.env, DRAWN_DIGITS))),
+        );
         lock(&self.responder.answer).cluster = Some(cluster);
         let seen = self.ask(&self.settings.list, true).await;
         let again = self.round(&seen);
-        if again.bootstrappers() == Ok(bootstrappers) && again.bootstraps().and_then(|()| self.check_calls(again)).is_ok() {
+        if again.bootstrappers() == Ok(bootstrappers)
+            && again.bootstraps().and_then(|()| self.check_calls(again)).is_ok()
+        {
             tracing::info!(target: "squall", node = me.0, "bootstraps cluster {cluster}");
-            return Ok((Record::of_bootstrapper(cluster, me, self.settings.machine.clone()), address));
+            return Ok((
+                Record::of_bootstrapper(cluster, me, self.settings.machine.clone()),
+                address,
+            ));
         }
         lock(&self.responder.answer).cluster = None;
         Err(wait("the answers of the list have changed".to_owned()))
@@ -353,7 +451,8 @@ fn troubles(round: Round<'_>) -> String {
     round.silent().filter_map(|seen| seen.status().err()).map(|trouble| trouble + "; ").collect()
 }
 
-/// The id of a node with an empty folder. So a node that has lost its disk is a new member, and no old promise counts for it.
+/// The id of a node with an empty folder. So a node that has lost its disk is a new member, and no
+/// old promise counts for it.
 pub(in crate::server::handle) fn draw_id<E: Env>(env: &E) -> NodeId {
     NodeId(draw(env, 9))
 }

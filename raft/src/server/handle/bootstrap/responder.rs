@@ -1,4 +1,5 @@
-//! Answers [questions](crate::server::client::probe) for a node whose server does not run yet, and notes who has called.
+//! Answers [questions](crate::server::client::probe) for a node whose server does not run yet, and
+//! notes who has called.
 //!
 //! Not here: what the node concludes from a call (`handle/bootstrap/discovery.rs`).
 
@@ -45,14 +46,20 @@ impl Responder {
     }
 
     /// Answers questions while a future runs, and returns its result.
-    pub async fn during<E: Env, T>(self: &Arc<Self>, env: &E, listener: &mut E::Listener, work: impl Future<Output = T>) -> T {
+    pub async fn during<E: Env, T>(
+        self: &Arc<Self>,
+        env: &E,
+        listener: &mut E::Listener,
+        work: impl Future<Output = T>,
+    ) -> T {
         let (tasks, places) = (Tasks::new(env.clone()), Arc::new(Semaphore::new(QUESTIONS_MAX)));
         let scale = Scale(lock(&self.answer).told.election_timeout_ns.unwrap_or(0));
         let mut work = std::pin::pin!(work);
         // Kept until this future ends or is dropped, which aborts the answers in flight.
         let mut in_flight = VecDeque::new();
         loop {
-            let next = async { (Arc::clone(&places).acquire_owned().await, listener.accept().await) };
+            let next =
+                async { (Arc::clone(&places).acquire_owned().await, listener.accept().await) };
             let (place, accepted) = tokio::select! {
                 biased;
                 result = &mut work => return result,
@@ -64,7 +71,12 @@ impl Responder {
             };
             let (this, env) = (Arc::clone(self), env.clone());
             in_flight.push_front(tasks.spawn_owned(async move {
-                crate::server::env::tasks::within(&env, scale.ns(TIMEOUT_NS), this.respond(&env, stream)).await;
+                crate::server::env::tasks::within(
+                    &env,
+                    scale.ns(TIMEOUT_NS),
+                    this.respond(&env, stream),
+                )
+                .await;
                 drop(place);
             }));
             in_flight.truncate(QUESTIONS_MAX);
@@ -80,24 +92,38 @@ impl Responder {
         }
         // A member would take an answer for the beginning of a connection.
         if hello.from.is_none() {
-            let (from, boot) = (Some(Peer { node, ..Peer::default() }), BootNumber(cluster.is_some().into()));
+            let (from, boot) =
+                (Some(Peer { node, ..Peer::default() }), BootNumber(cluster.is_some().into()));
             let hello = Hello { cluster: cluster.unwrap_or_default(), from, to: NodeId(0), boot };
             let told = Introduction { seen_from: env.remote(&stream), ..told };
             // The other side asks again.
-            drop(send(&mut stream, &hello, Abilities { answers_pings: true, told, ..Abilities::default() }).await);
+            drop(
+                send(
+                    &mut stream,
+                    &hello,
+                    Abilities { answers_pings: true, told, ..Abilities::default() },
+                )
+                .await,
+            );
         }
     }
 
     fn note(&self, hello: &Hello, Abilities { address, told, .. }: &Abilities, own: &Introduction) {
-        let (calls, invitation) = (&mut *lock(&self.calls), Invitation { cluster: hello.cluster, address: address.clone() });
+        let (calls, invitation) = (
+            &mut *lock(&self.calls),
+            Invitation { cluster: hello.cluster, address: address.clone() },
+        );
         if hello.from.is_some() {
-            if self.only.is_none_or(|only| only == hello.cluster) && (address.is_some() || calls.member.is_none()) {
+            if self.only.is_none_or(|only| only == hello.cluster)
+                && (address.is_some() || calls.member.is_none())
+            {
                 calls.member = Some((invitation, told.list == own.list));
             }
         } else if address.is_some() {
             calls.operator = Some(invitation);
         } else {
-            calls.has_sibling |= told.is_starting && told.list == own.list && told.start != own.start;
+            calls.has_sibling |=
+                told.is_starting && told.list == own.list && told.start != own.start;
         }
     }
 }

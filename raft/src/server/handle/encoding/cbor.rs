@@ -1,7 +1,8 @@
 //! The bytes of both formats, and their writer. They stay on disks, so they never change.
 //!
-//! Both are CBOR (RFC 8949). A struct is a map by field name. A variant is its name, or a map from its name to its content.
-//! `Some` and newtypes take no bytes, so a newer type can add them. The formats differ only here:
+//! Both are CBOR (RFC 8949). A struct is a map by field name. A variant is its name, or a map from
+//! its name to its content. `Some` and newtypes take no bytes, so a newer type can add them. The
+//! formats differ only here:
 //!
 //! | | first | second |
 //! | --- | --- | --- |
@@ -64,7 +65,8 @@ pub(super) fn is_signalling(number: f32) -> bool {
     number.is_nan() && number.to_bits() & (1 << 22) == 0
 }
 
-/// Appends one value to a prefix, or only counts its bytes. One type does both, so that a `Serialize` is compiled once for them.
+/// Appends one value to a prefix, or only counts its bytes. One type does both, so that a
+/// `Serialize` is compiled once for them.
 pub(super) struct Writer {
     bytes: Vec<u8>,
     prefix_len: usize,
@@ -144,7 +146,10 @@ impl Sink for Writer {
         self.put(bytes);
     }
 
-    #[expect(clippy::cast_possible_truncation, reason = "the shorter form is used only if it is exact")]
+    #[expect(
+        clippy::cast_possible_truncation,
+        reason = "the shorter form is used only if it is exact"
+    )]
     fn float(&mut self, number: f64) {
         let (half, single) = (f16::from_f64(number), number as f32);
         if f64::from(half).to_bits() == number.to_bits() {
@@ -166,7 +171,10 @@ impl Sink for Writer {
             Some(len) => self.head(major, len as u64),
             None => self.put(&[major | INDEFINITE]),
         }
-        Open { indefinite: len.is_none(), bounds: matches!(order, Order::Sorted).then(|| vec![self.bytes.len()]) }
+        Open {
+            indefinite: len.is_none(),
+            bounds: matches!(order, Order::Sorted).then(|| vec![self.bytes.len()]),
+        }
     }
 
     #[inline]

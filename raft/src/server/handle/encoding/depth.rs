@@ -1,7 +1,8 @@
 //! The limit of nesting, and a stack that is large enough for it.
 //!
-//! The stack cannot grow level by level, because serde recurses over the buffered content of tagged and flattened types without
-//! calling the format. So work that turns out to be deep starts again on one large stack.
+//! The stack cannot grow level by level, because serde recurses over the buffered content of tagged
+//! and flattened types without calling the format. So work that turns out to be deep starts again
+//! on one large stack.
 
 use serde::de::Error as _;
 
@@ -71,7 +72,9 @@ impl Depth {
 }
 
 /// Runs some work on the caller's stack, and again on a large one if it is deep.
-pub(super) fn with_enough_stack<R>(mut work: impl FnMut(&mut Depth) -> Result<R, Error>) -> Result<R, String> {
+pub(super) fn with_enough_stack<R>(
+    mut work: impl FnMut(&mut Depth) -> Result<R, Error>,
+) -> Result<R, String> {
     let mut attempt = |on_large_stack| {
         let mut depth = Depth { on_large_stack, ..Depth::default() };
         let result = work(&mut depth);
@@ -79,9 +82,10 @@ pub(super) fn with_enough_stack<R>(mut work: impl FnMut(&mut Depth) -> Result<R,
     };
     match attempt(false).or_else(|| on_large_stack(|| attempt(true))) {
         Some(result) => result.map_err(|why| why.to_string()),
-        None => {
-            Err(format!("it is nested too deeply: expected at most {LEVELS_MAX} levels, in {} MiB of stack", STACK_BYTES >> 20))
-        }
+        None => Err(format!(
+            "it is nested too deeply: expected at most {LEVELS_MAX} levels, in {} MiB of stack",
+            STACK_BYTES >> 20
+        )),
     }
 }
 

@@ -1,7 +1,8 @@
 //! The fingerprint of a value. Members of different releases compare it, so it never changes.
 //!
-//! Each entry of a container is hashed alone. A tuple chains those hashes. Other containers add them, because a sum ignores their
-//! order and still counts repetitions. The hash finds accidents; it does not resist an attacker.
+//! Each entry of a container is hashed alone. A tuple chains those hashes. Other containers add
+//! them, because a sum ignores their order and still counts repetitions. The hash finds accidents;
+//! it does not resist an attacker.
 
 use super::cbor::FLOAT_64;
 use super::walk::{Order, Sink, Style};
@@ -21,12 +22,14 @@ pub(super) struct Open {
 #[inline]
 #[expect(clippy::cast_possible_truncation, reason = "both halves are used")]
 fn mix(hash: u64, word: u64) -> u64 {
-    let product = u128::from(hash.wrapping_add(0x243f_6a88_85a3_08d3) ^ word) * 0x9e37_79b9_7f4a_7c15;
+    let product =
+        u128::from(hash.wrapping_add(0x243f_6a88_85a3_08d3) ^ word) * 0x9e37_79b9_7f4a_7c15;
     (product >> 64) as u64 ^ product as u64
 }
 
 impl Hasher {
-    /// Ends an entry. The further round keeps similar entries from having related hashes, whose sums could be equal.
+    /// Ends an entry. The further round keeps similar entries from having related hashes, whose
+    /// sums could be equal.
     #[inline]
     pub(super) fn finish(&mut self) -> u64 {
         mix(std::mem::take(&mut self.0), 0)

@@ -35,7 +35,9 @@ impl Head {
             Self::Text(_) => Unexpected::Other("string"),
             Self::Array(_) => Unexpected::Seq,
             Self::Map(_) => Unexpected::Map,
-            Self::Simple(value @ (cbor::FALSE | cbor::TRUE)) => Unexpected::Bool(value == cbor::TRUE),
+            Self::Simple(value @ (cbor::FALSE | cbor::TRUE)) => {
+                Unexpected::Bool(value == cbor::TRUE)
+            }
             Self::Simple(cbor::NULL) => Unexpected::Other("null"),
             Self::Simple(cbor::UNDEFINED) => Unexpected::Unit,
             Self::Simple(cbor::SOME) => Unexpected::Option,
@@ -100,7 +102,9 @@ impl<'de> Input<'de> {
         let [first] = self.array()?;
         let number = match (first, first & 31) {
             (_, small @ 0..24) => Some(small.into()),
-            (cbor::FLOAT_16, _) => return Ok(Head::Float(f16::from_be_bytes(self.array()?).into())),
+            (cbor::FLOAT_16, _) => {
+                return Ok(Head::Float(f16::from_be_bytes(self.array()?).into()));
+            }
             (cbor::FLOAT_32, _) => return Ok(Head::Single(f32::from_be_bytes(self.array()?))),
             (cbor::FLOAT_64, _) => return Ok(Head::Float(f64::from_be_bytes(self.array()?))),
             (_, 24) => Some(u8::from_be_bytes(self.array()?).into()),
@@ -133,7 +137,8 @@ impl<'de> Input<'de> {
         self.head()
     }
 
-    /// The content of the bytes or text that begin with this head. Without a length, it comes in chunks.
+    /// The content of the bytes or text that begin with this head. Without a length, it comes in
+    /// chunks.
     pub(super) fn content(&mut self, head: Head) -> Result<Cow<'de, [u8]>, Error> {
         if let Head::Bytes(Some(len)) | Head::Text(Some(len)) = head {
             return self.bytes(len).map(Cow::Borrowed);
@@ -146,7 +151,9 @@ impl<'de> Input<'de> {
             }
             match (head, self.head()?) {
                 (Head::Bytes(_), Head::Bytes(Some(len))) => content.extend(self.bytes(len)?),
-                (Head::Text(_), Head::Text(Some(len))) => content.extend(self.text(len)?.as_bytes()),
+                (Head::Text(_), Head::Text(Some(len))) => {
+                    content.extend(self.text(len)?.as_bytes())
+                }
                 (_, chunk) if chunk == head => open += 1,
                 _ => return Err(malformed()),
             }
@@ -157,7 +164,9 @@ impl<'de> Input<'de> {
     pub(super) fn string(&mut self) -> Result<String, Error> {
         match self.untagged()? {
             Head::Text(Some(len)) => self.text(len).map(str::to_owned),
-            head @ Head::Text(None) => String::from_utf8(self.content(head)?.into_owned()).map_err(|_| malformed()),
+            head @ Head::Text(None) => {
+                String::from_utf8(self.content(head)?.into_owned()).map_err(|_| malformed())
+            }
             head => Err(head.is_not("string")),
         }
     }
@@ -177,7 +186,9 @@ impl<'de> Input<'de> {
 
     pub(super) fn signed(&mut self) -> Result<i128, Error> {
         let (negative, bits) = self.integer()?;
-        i128::try_from(bits).map(|number| if negative { !number } else { number }).map_err(|_| too_large())
+        i128::try_from(bits)
+            .map(|number| if negative { !number } else { number })
+            .map_err(|_| too_large())
     }
 
     /// Returns whether an integer is negative, and the integer or its complement.

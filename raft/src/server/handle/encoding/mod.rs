@@ -1,10 +1,12 @@
-//! Turns the commands, answers and states of a `Machine` into bytes and back, and chooses the format of each value.
+//! Turns the commands, answers and states of a `Machine` into bytes and back, and chooses the
+//! format of each value.
 //!
-//! Every release reads [`Format::First`], so a value gets [`Format::Second`] only if the first one would not bring it back.
-//! That depends on the type's `Deserialize`, which the writer cannot see. So a doubtful value is decoded on trial.
+//! Every release reads [`Format::First`], so a value gets [`Format::Second`] only if the first one
+//! would not bring it back. That depends on the type's `Deserialize`, which the writer cannot see.
+//! So a doubtful value is decoded on trial.
 //!
-//! Not here: whether the readers know a format. Read next: `cbor` for the bytes, then `walk`, `read`, `hash`, `depth`,
-//! `skipped` and `rescue`. Other crates use `stored`.
+//! Not here: whether the readers know a format. Read next: `cbor` for the bytes, then `walk`,
+//! `read`, `hash`, `depth`, `skipped` and `rescue`. Other crates use `stored`.
 
 mod cbor;
 pub(super) mod depth;
@@ -25,7 +27,8 @@ use serde::de::value::Error;
 
 use cbor::{SECOND, Writer};
 use hash::Hasher;
-// cargo-gamma hangs at the import of a function that has the name of its module, so `read` and `walk` keep their paths.
+// cargo-gamma hangs at the import of a function that has the name of its module, so `read` and
+// `walk` keep their paths.
 use read::Limits;
 use walk::{Doubt, Style};
 
@@ -34,7 +37,8 @@ use walk::{Doubt, Style};
 pub enum Format {
     /// CBOR as ciborium 0.2.2 writes it.
     First,
-    /// A marker, then CBOR that also keeps `()` and `Some(None)`, with types in their human-readable form.
+    /// A marker, then CBOR that also keeps `()` and `Some(None)`, with types in their
+    /// human-readable form.
     Second,
 }
 
@@ -45,13 +49,21 @@ impl Format {
     }
 }
 
-/// Appends a value in the oldest format that brings it back. Only a doubtful value is decoded on trial.
-pub(super) fn encode<T: Serialize + DeserializeOwned>(value: &T, prefix: Vec<u8>) -> Result<Vec<u8>, String> {
+/// Appends a value in the oldest format that brings it back. Only a doubtful value is decoded on
+/// trial.
+pub(super) fn encode<T: Serialize + DeserializeOwned>(
+    value: &T,
+    prefix: Vec<u8>,
+) -> Result<Vec<u8>, String> {
     encode_doubting(value, prefix, Doubt::None)
 }
 
-/// Like [`encode`], but the value has always been decoded. At most one encoding and one copy exist at a time.
-pub(super) fn encode_checked<T: Serialize + DeserializeOwned>(value: &T, prefix: Vec<u8>) -> Result<Vec<u8>, String> {
+/// Like [`encode`], but the value has always been decoded. At most one encoding and one copy exist
+/// at a time.
+pub(super) fn encode_checked<T: Serialize + DeserializeOwned>(
+    value: &T,
+    prefix: Vec<u8>,
+) -> Result<Vec<u8>, String> {
     if mutant!(UndecodableSnapshotKept) {
         return encode(value, prefix.clone()).or_else(|_| encode_as(Format::First, value, prefix));
     }
@@ -59,7 +71,11 @@ pub(super) fn encode_checked<T: Serialize + DeserializeOwned>(value: &T, prefix:
 }
 
 /// Appends a value in the given format, even if that changes it.
-pub(super) fn encode_as<T: Serialize>(format: Format, value: &T, prefix: Vec<u8>) -> Result<Vec<u8>, String> {
+pub(super) fn encode_as<T: Serialize>(
+    format: Format,
+    value: &T,
+    prefix: Vec<u8>,
+) -> Result<Vec<u8>, String> {
     let mut writer = Writer::after(prefix);
     walk::walk(value, format.into(), &mut writer)?;
     Ok(writer.into_bytes())
@@ -77,14 +93,16 @@ pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
     read::read(bytes, Limits::Own, |value| value)
 }
 
-/// Like [`decode`], but refuses a value in [`Format::First`] that is too deep or too long for the oldest readers of that format.
+/// Like [`decode`], but refuses a value in [`Format::First`] that is too deep or too long for the
+/// oldest readers of that format.
 ///
 /// An old client can send such a command, and an old member would halt at it.
 pub(super) fn decode_strictly<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
     read::read(bytes, Limits::Oldest, |value| value)
 }
 
-/// A hash of a value that ignores the order of maps and sequences. It is the same on all platforms and in all releases.
+/// A hash of a value that ignores the order of maps and sequences. It is the same on all platforms
+/// and in all releases.
 pub(super) fn fingerprint<T: Serialize>(value: &T) -> Result<u64, String> {
     Summary::of(value).map(|summary| summary.hash)
 }
@@ -105,12 +123,21 @@ impl Summary {
     }
 }
 
-fn encode_doubting<T: Serialize + DeserializeOwned>(value: &T, prefix: Vec<u8>, least: Doubt) -> Result<Vec<u8>, String> {
+fn encode_doubting<T: Serialize + DeserializeOwned>(
+    value: &T,
+    prefix: Vec<u8>,
+    least: Doubt,
+) -> Result<Vec<u8>, String> {
     let mut writer = Writer::after(prefix);
     let doubt = walk::walk(value, Style::First, &mut writer)?.doubt.max(least);
     if doubt != Doubt::None {
         // A value without a human-readable form has no summary. It only has to decode.
-        let summary = |value: &T| (doubt == Doubt::MayChange).then(|| Summary::of(value).ok()).flatten().unwrap_or_default();
+        let summary = |value: &T| {
+            (doubt == Doubt::MayChange)
+                .then(|| Summary::of(value).ok())
+                .flatten()
+                .unwrap_or_default()
+        };
         let mut written = Style::First;
         let chosen = choose(summary(value), &mut |style| {
             if std::mem::replace(&mut written, style) != style {
@@ -123,15 +150,20 @@ fn encode_doubting<T: Serialize + DeserializeOwned>(value: &T, prefix: Vec<u8>, 
     Ok(writer.into_bytes())
 }
 
-/// Tries styles until the best one was the last. `trial` writes the value, decodes it and describes the copy.
-fn choose(original: Summary, trial: &mut dyn FnMut(Style) -> Result<Summary, String>) -> Result<(), String> {
+/// Tries styles until the best one was the last. `trial` writes the value, decodes it and describes
+/// the copy.
+fn choose(
+    original: Summary,
+    trial: &mut dyn FnMut(Style) -> Result<Summary, String>,
+) -> Result<(), String> {
     let first = trial(Style::First).ok();
     if first == Some(original) || mutant!(NestedOptionLost) && first.is_some() {
         return Ok(());
     }
     let is_whole = |copy: &Summary| copy.fragile == original.fragile;
     match (first, trial(Style::Second)) {
-        // The type itself changes on reading. If it does so at random, two different copies say nothing about the formats.
+        // The type itself changes on reading. If it does so at random, two different copies say
+        // nothing about the formats.
         (Some(first), Ok(second)) if second != original && second.fragile == first.fragile => {
             if trial(Style::First)? == first && second != first {
                 trial(Style::Second)?;
@@ -140,7 +172,10 @@ fn choose(original: Summary, trial: &mut dyn FnMut(Style) -> Result<Summary, Str
         }
         (_, Ok(_)) => Ok(()),
         (first, Err(why)) => {
-            let bare = (original.fragile > 0).then(|| trial(Style::SecondBare).ok()).flatten().filter(is_whole);
+            let bare = (original.fragile > 0)
+                .then(|| trial(Style::SecondBare).ok())
+                .flatten()
+                .filter(is_whole);
             match first.filter(is_whole) {
                 Some(_) if bare != Some(original) => trial(Style::First).map(drop),
                 _ => bare.map(drop).ok_or(why),

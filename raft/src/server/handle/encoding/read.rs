@@ -1,7 +1,8 @@
 //! The `Deserializer` of both formats.
 //!
-//! In the first format it makes the same calls to a visitor as ciborium 0.2.2, quirks included, because old bytes must keep their
-//! meaning. With [`Limits::Oldest`] it also refuses the same bytes, so it predicts what an old member would read.
+//! In the first format it makes the same calls to a visitor as ciborium 0.2.2, quirks included,
+//! because old bytes must keep their meaning. With [`Limits::Oldest`] it also refuses the same
+//! bytes, so it predicts what an old member would read.
 
 use serde::de::value::{SeqDeserializer, StrDeserializer, U64Deserializer};
 use serde::de::{self, DeserializeOwned, DeserializeSeed, Deserializer, Error as _, Visitor};
@@ -17,7 +18,8 @@ pub(super) enum Limits {
     Own,
     /// Those of the oldest release that knows the value's format.
     Oldest,
-    /// Our own, for a [stored](super::stored) value. Its fields may have markers. Bytes may follow it, as ciborium allowed.
+    /// Our own, for a [stored](super::stored) value. Its fields may have markers. Bytes may follow
+    /// it, as ciborium allowed.
     Stored,
     /// Our own, with the guesses of a [rescue](super::rescue).
     Guessing(&'static [Guess]),
@@ -27,24 +29,41 @@ pub(super) enum Limits {
 pub(super) type Guess = fn(&[u8]) -> Option<(String, &[u8])>;
 
 /// Decodes exactly one value, and passes it to `then` on a stack that is large enough to drop it.
-pub(super) fn read<T: DeserializeOwned, R>(bytes: &[u8], limits: Limits, then: impl Fn(T) -> R) -> Result<R, String> {
+pub(super) fn read<T: DeserializeOwned, R>(
+    bytes: &[u8],
+    limits: Limits,
+    then: impl Fn(T) -> R,
+) -> Result<R, String> {
     read_noting_skips(bytes, limits, |value, _| then(value))
 }
 
-/// Like [`read`], and also passes the first field that a struct has skipped. Serde hides those of tagged and flattened types.
+/// Like [`read`], and also passes the first field that a struct has skipped. Serde hides those of
+/// tagged and flattened types.
 pub(super) fn read_noting_skips<T: DeserializeOwned, R>(
     bytes: &[u8],
     limits: Limits,
     then: impl Fn(T, Option<&[u8]>) -> R,
 ) -> Result<R, String> {
     let second = Format::of(bytes) == Format::Second;
-    let (input, limited) = (Input(&bytes[usize::from(second)..]), matches!(limits, Limits::Oldest) && !second);
+    let (input, limited) =
+        (Input(&bytes[usize::from(second)..]), matches!(limits, Limits::Oldest) && !second);
     let guesses = if let Limits::Guessing(guesses) = limits { guesses } else { &[] };
     let is_stored = matches!(limits, Limits::Stored);
     with_enough_stack(|depth| {
-        let mut reader = Reader { second, limited, is_stored, guesses, hints_left: bytes.len(), ..Reader::new(input, depth) };
+        let mut reader = Reader {
+            second,
+            limited,
+            is_stored,
+            guesses,
+            hints_left: bytes.len(),
+            ..Reader::new(input, depth)
+        };
         let value = T::deserialize(&mut reader)?;
-        if reader.input.0.is_empty() || is_stored { Ok(then(value, reader.skipped)) } else { Err(malformed()) }
+        if reader.input.0.is_empty() || is_stored {
+            Ok(then(value, reader.skipped))
+        } else {
+            Err(malformed())
+        }
     })
 }
 
@@ -61,7 +80,8 @@ struct Reader<'de> {
     limited: bool,
     is_stored: bool,
     guesses: &'static [Guess],
-    /// Types allocate by size hints. Each entry takes a byte, so all honest hints together are at most the length of the input.
+    /// Types allocate by size hints. Each entry takes a byte, so all honest hints together are at
+    /// most the length of the input.
     hints_left: usize,
     /// The name that was read last.
     name: Option<&'de [u8]>,
@@ -107,7 +127,11 @@ impl<'de> Reader<'de> {
     /// Checks the length of text or bytes that a type wants to borrow.
     #[inline]
     fn lent(&self, len: usize) -> Result<usize, Error> {
-        if self.limited && len > OLDEST_LENT_BYTES_MAX { Err(beyond_oldest(OLDEST_LENT_BYTES_MAX, "bytes")) } else { Ok(len) }
+        if self.limited && len > OLDEST_LENT_BYTES_MAX {
+            Err(beyond_oldest(OLDEST_LENT_BYTES_MAX, "bytes"))
+        } else {
+            Ok(len)
+        }
     }
 
     fn lend_text<V: Visitor<'de>>(&mut self, len: usize, visitor: V) -> Result<V::Value, Error> {
@@ -128,7 +152,11 @@ impl<'de> Reader<'de> {
         Ok(Entries { reader: self, left: len, hint })
     }
 
-    fn array<V: Visitor<'de>>(&mut self, len: Option<usize>, visitor: V) -> Result<V::Value, Error> {
+    fn array<V: Visitor<'de>>(
+        &mut self,
+        len: Option<usize>,
+        visitor: V,
+    ) -> Result<V::Value, Error> {
         let mut entries = self.open(len)?;
         let value = visitor.visit_seq(&mut entries);
         entries.close(value.is_ok())?;
@@ -183,7 +211,10 @@ impl<'de> Reader<'de> {
 
 #[cold]
 fn beyond_oldest(limit: usize, unit: &str) -> Error {
-    Error::custom(format!("found more than {limit} {unit} in the first format, expected the second; upgrade the sender"))
+    Error::custom(format!(
+        "found more than {limit} {unit} in the first format, expected the second; upgrade the \
+         sender"
+    ))
 }
 
 macro_rules! forward {
@@ -223,9 +254,13 @@ impl<'de> Deserializer<'de> for &mut Reader<'de> {
             Head::Positive(_) => self.deserialize_u64(visitor),
             Head::Negative(bits) if i64::try_from(bits).is_ok() => self.deserialize_i64(visitor),
             Head::Negative(_) => self.deserialize_i128(visitor),
-            Head::Bytes(Some(len)) if self.second || len <= OLDEST_LENT_BYTES_MAX => self.deserialize_bytes(visitor),
+            Head::Bytes(Some(len)) if self.second || len <= OLDEST_LENT_BYTES_MAX => {
+                self.deserialize_bytes(visitor)
+            }
             Head::Bytes(_) => self.deserialize_byte_buf(visitor),
-            Head::Text(Some(len)) if self.second || len <= OLDEST_LENT_BYTES_MAX => self.deserialize_str(visitor),
+            Head::Text(Some(len)) if self.second || len <= OLDEST_LENT_BYTES_MAX => {
+                self.deserialize_str(visitor)
+            }
             Head::Text(_) => self.deserialize_string(visitor),
             Head::Array(len) => {
                 self.input = ahead;
@@ -249,7 +284,9 @@ impl<'de> Deserializer<'de> for &mut Reader<'de> {
 
     fn deserialize_bool<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         match self.input.untagged()? {
-            Head::Simple(value @ (cbor::FALSE | cbor::TRUE)) => visitor.visit_bool(value == cbor::TRUE),
+            Head::Simple(value @ (cbor::FALSE | cbor::TRUE)) => {
+                visitor.visit_bool(value == cbor::TRUE)
+            }
             head => Err(head.is_not("bool")),
         }
     }
@@ -334,7 +371,11 @@ impl<'de> Deserializer<'de> for &mut Reader<'de> {
         visitor.visit_unit()
     }
 
-    fn deserialize_newtype_struct<V: Visitor<'de>>(self, _: &str, visitor: V) -> Result<V::Value, Error> {
+    fn deserialize_newtype_struct<V: Visitor<'de>>(
+        self,
+        _: &str,
+        visitor: V,
+    ) -> Result<V::Value, Error> {
         self.depth.enter(Level::Wrapper)?;
         let value = visitor.visit_newtype_struct(&mut *self);
         self.depth.leave(Level::Wrapper);
@@ -344,7 +385,9 @@ impl<'de> Deserializer<'de> for &mut Reader<'de> {
     fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         match self.input.untagged()? {
             Head::Array(len) => self.array(len, visitor),
-            head @ Head::Bytes(_) => visitor.visit_seq(SeqDeserializer::new(self.input.content(head)?.iter().copied())),
+            head @ Head::Bytes(_) => {
+                visitor.visit_seq(SeqDeserializer::new(self.input.content(head)?.iter().copied()))
+            }
             head => Err(head.is_not("array")),
         }
     }
@@ -359,7 +402,12 @@ impl<'de> Deserializer<'de> for &mut Reader<'de> {
         value
     }
 
-    fn deserialize_enum<V: Visitor<'de>>(self, name: &str, _: &[&str], visitor: V) -> Result<V::Value, Error> {
+    fn deserialize_enum<V: Visitor<'de>>(
+        self,
+        name: &str,
+        _: &[&str],
+        visitor: V,
+    ) -> Result<V::Value, Error> {
         let form = self.form(name)?;
         self.variant(form, visitor)
     }
@@ -373,8 +421,12 @@ impl<'de> Deserializer<'de> for &mut Reader<'de> {
             (Head::Bytes(Some(len)), _) => self.lend_bytes(len, visitor),
             // The keys of a flattened map.
             (Head::Positive(number), true) => visitor.visit_u64(number),
-            (Head::Negative(bits), true) => visitor.visit_i64(!i64::try_from(bits).map_err(|_| too_large())?),
-            (Head::Simple(value @ (cbor::FALSE | cbor::TRUE)), true) => visitor.visit_bool(value == cbor::TRUE),
+            (Head::Negative(bits), true) => {
+                visitor.visit_i64(!i64::try_from(bits).map_err(|_| too_large())?)
+            }
+            (Head::Simple(value @ (cbor::FALSE | cbor::TRUE)), true) => {
+                visitor.visit_bool(value == cbor::TRUE)
+            }
             (Head::Simple(cbor::NULL | cbor::UNDEFINED), true) => visitor.visit_unit(),
             (Head::Single(number), true) => visitor.visit_f32(number),
             (Head::Float(number), true) => visitor.visit_f64(number),
@@ -401,7 +453,8 @@ impl Entries<'_, '_> {
         more
     }
 
-    /// The second format refuses entries that the type left unread. The first one takes them for the next values.
+    /// The second format refuses entries that the type left unread. The first one takes them for
+    /// the next values.
     #[inline]
     fn close(mut self, accepted: bool) -> Result<(), Error> {
         self.reader.depth.leave(Level::Container);
@@ -416,7 +469,10 @@ impl<'de> de::SeqAccess<'de> for Entries<'_, 'de> {
     type Error = Error;
 
     #[inline]
-    fn next_element_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, Error> {
+    fn next_element_seed<S: DeserializeSeed<'de>>(
+        &mut self,
+        seed: S,
+    ) -> Result<Option<S::Value>, Error> {
         if self.advance() { seed.deserialize(&mut *self.reader).map(Some) } else { Ok(None) }
     }
 
@@ -428,7 +484,10 @@ impl<'de> de::SeqAccess<'de> for Entries<'_, 'de> {
 impl<'de> de::MapAccess<'de> for Entries<'_, 'de> {
     type Error = Error;
 
-    fn next_key_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, Error> {
+    fn next_key_seed<S: DeserializeSeed<'de>>(
+        &mut self,
+        seed: S,
+    ) -> Result<Option<S::Value>, Error> {
         de::SeqAccess::next_element_seed(self, seed)
     }
 
@@ -462,7 +521,10 @@ impl<'r, 'de> Variant<'r, 'de> {
     #[inline]
     fn content(self) -> Result<&'r mut Reader<'de>, Error> {
         if self.reader.second && self.form == Form::Name {
-            return Err(Error::invalid_type(de::Unexpected::UnitVariant, &"a variant with content"));
+            return Err(Error::invalid_type(
+                de::Unexpected::UnitVariant,
+                &"a variant with content",
+            ));
         }
         Ok(self.reader)
     }
@@ -474,7 +536,11 @@ impl<'de> de::EnumAccess<'de> for Variant<'_, 'de> {
 
     fn variant_seed<S: DeserializeSeed<'de>>(self, seed: S) -> Result<(S::Value, Self), Error> {
         let name = match self.form {
-            Form::Tag(tag) => seed.deserialize(StrDeserializer::new(if tag.is_some() { cbor::TAGGED } else { cbor::UNTAGGED })),
+            Form::Tag(tag) => seed.deserialize(StrDeserializer::new(if tag.is_some() {
+                cbor::TAGGED
+            } else {
+                cbor::UNTAGGED
+            })),
             _ => seed.deserialize(&mut *self.reader),
         };
         Ok((name?, self))
@@ -510,7 +576,10 @@ struct Tagged<'r, 'de>(Option<u64>, Option<&'r mut Reader<'de>>);
 impl<'de> de::SeqAccess<'de> for Tagged<'_, 'de> {
     type Error = Error;
 
-    fn next_element_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, Error> {
+    fn next_element_seed<S: DeserializeSeed<'de>>(
+        &mut self,
+        seed: S,
+    ) -> Result<Option<S::Value>, Error> {
         match self.0.take() {
             Some(tag) => seed.deserialize(U64Deserializer::new(tag)).map(Some),
             None => self.1.take().map(|reader| seed.deserialize(reader)).transpose(),

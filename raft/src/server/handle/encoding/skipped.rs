@@ -1,7 +1,8 @@
 //! Finds a field of an encoded value that its type skips.
 //!
-//! The reader cannot see that, because serde buffers tagged and flattened types before it looks at their keys. So this is an
-//! experiment: a field is skipped if the same value is decoded, whatever its content is replaced with.
+//! The reader cannot see that, because serde buffers tagged and flattened types before it looks at
+//! their keys. So this is an experiment: a field is skipped if the same value is decoded, whatever
+//! its content is replaced with.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -13,10 +14,12 @@ use super::depth::{Depth, Level, with_enough_stack};
 use super::input::{Head, Input};
 use super::{Error, Format, cbor, decode_strictly, encode_as, fingerprint};
 
-/// `true`, and the text `?`. A type that reads its field refuses one of them, or gives another value.
+/// `true`, and the text `?`. A type that reads its field refuses one of them, or gives another
+/// value.
 const STRANGERS: [&[u8]; 2] = [&[0xf5], &[cbor::TEXT | 1, b'?']];
 
-/// Each experiment decodes the whole value, and a map whose keys change on reading has any number of suspects.
+/// Each experiment decodes the whole value, and a map whose keys change on reading has any number
+/// of suspects.
 const SUSPECTS_MAX: usize = 32;
 
 /// For each depth and key, the places of the content of all such fields, in their order.
@@ -24,20 +27,35 @@ type Fields<'a> = BTreeMap<(usize, &'a str), Vec<Range<usize>>>;
 
 /// Returns the name of a field that was skipped when `bytes` were decoded to `value`.
 ///
-/// Fields with one name and depth are tried together. So a skipped one goes unnoticed beside a namesake that is read.
+/// Fields with one name and depth are tried together. So a skipped one goes unnoticed beside a
+/// namesake that is read.
 #[cold]
-pub(in super::super) fn skipped_field<T: Serialize + DeserializeOwned>(bytes: &[u8], value: &T) -> Option<String> {
-    let (written, original) = (encode_as(Format::of(bytes), value, Vec::new()).ok()?, fingerprint(value));
-    find(bytes, &written, &|changed| decode_strictly::<T>(changed).is_ok_and(|copy| fingerprint(&copy) == original))
+pub(in super::super) fn skipped_field<T: Serialize + DeserializeOwned>(
+    bytes: &[u8],
+    value: &T,
+) -> Option<String> {
+    let (written, original) =
+        (encode_as(Format::of(bytes), value, Vec::new()).ok()?, fingerprint(value));
+    find(bytes, &written, &|changed| {
+        decode_strictly::<T>(changed).is_ok_and(|copy| fingerprint(&copy) == original)
+    })
 }
 
-/// Only a field that the type does not write is a suspect. One with `skip_deserializing` is skipped too, but by every release.
+/// Only a field that the type does not write is a suspect. One with `skip_deserializing` is skipped
+/// too, but by every release.
 fn find(bytes: &[u8], written: &[u8], decodes_alike: &dyn Fn(&[u8]) -> bool) -> Option<String> {
     let (found, known) = (fields(bytes)?, fields(written)?);
-    let suspects = found.iter().filter(|(key, places)| known.get(key).is_none_or(|known| known.len() < places.len()));
+    let suspects = found
+        .iter()
+        .filter(|(key, places)| known.get(key).is_none_or(|known| known.len() < places.len()));
 
-    let is_skipped = |places: &[Range<usize>]| STRANGERS.iter().all(|stranger| decodes_alike(&replaced(bytes, places, stranger)));
-    suspects.take(SUSPECTS_MAX).find(|(_, places)| is_skipped(places)).map(|((_, name), _)| (*name).to_owned())
+    let is_skipped = |places: &[Range<usize>]| {
+        STRANGERS.iter().all(|stranger| decodes_alike(&replaced(bytes, places, stranger)))
+    };
+    suspects
+        .take(SUSPECTS_MAX)
+        .find(|(_, places)| is_skipped(places))
+        .map(|((_, name), _)| (*name).to_owned())
 }
 
 fn replaced(bytes: &[u8], places: &[Range<usize>], content: &[u8]) -> Vec<u8> {
@@ -79,7 +97,9 @@ impl<'a> Scanner<'a> {
                 Head::Simple(cbor::SOME) => {}
                 Head::Array(len) => break (len, false),
                 Head::Map(len) => break (len, true),
-                head @ (Head::Bytes(_) | Head::Text(_)) => return self.input.content(head).map(drop),
+                head @ (Head::Bytes(_) | Head::Text(_)) => {
+                    return self.input.content(head).map(drop);
+                }
                 _ => return Ok(()),
             }
         };

@@ -1,7 +1,9 @@
-//! The encoding for users' values that are no part of a `Machine`: the objects of tables, and the records of a protocol's journal.
+//! The encoding for users' values that are no part of a `Machine`: the objects of tables, and the
+//! records of a protocol's journal.
 //!
-//! A table keeps the fields that its updater does not know. Only their type could convert them to the format of the new object. So
-//! such a field keeps its own format, and begins with a marker of it.
+//! A table keeps the fields that its updater does not know. Only their type could convert them to
+//! the format of the new object. So such a field keeps its own format, and begins with a marker of
+//! it.
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -80,7 +82,13 @@ impl<'a> Item<'a> {
         let Ok(Head::Map(len)) = input.head() else { return None };
         while len.map_or_else(|| !input.ends(), |len| fields.len() < len) {
             let key = take_item(&mut input)?;
-            fields.push((key, Self { format: input.marker().unwrap_or(self.format), bytes: take_item(&mut input)? }));
+            fields.push((
+                key,
+                Self {
+                    format: input.marker().unwrap_or(self.format),
+                    bytes: take_item(&mut input)?,
+                },
+            ));
         }
         Some(fields)
     }

@@ -1,4 +1,5 @@
-//! The `Serializer`: shows a value to a [`Sink`] as items of CBOR, and notes what the first format may not bring back.
+//! The `Serializer`: shows a value to a [`Sink`] as items of CBOR, and notes what the first format
+//! may not bring back.
 //!
 //! Not here: the sinks, which are in `cbor` and `hash`.
 
@@ -16,7 +17,8 @@ use super::{Error, Format};
 pub(super) enum Style {
     First,
     Second,
-    /// The second format without [`cbor::SOME`]. A common `deserialize_with` adds the `Some` itself, and fails at a written one.
+    /// The second format without [`cbor::SOME`]. A common `deserialize_with` adds the `Some`
+    /// itself, and fails at a written one.
     SecondBare,
 }
 
@@ -37,7 +39,8 @@ pub(super) enum Doubt {
 /// The findings of a walk. They do not depend on the order of entries.
 pub(super) struct Seen {
     pub(super) doubt: Doubt,
-    /// The number of details that the first format does not write: signalling NaNs, and `Some` around `None` or a unit.
+    /// The number of details that the first format does not write: signalling NaNs, and `Some`
+    /// around `None` or a unit.
     pub(super) fragile: u64,
 }
 
@@ -70,13 +73,26 @@ pub(super) trait Sink {
 }
 
 /// Shows a whole value to a sink.
-pub(super) fn walk<T: Serialize, S: Sink>(value: &T, style: Style, sink: &mut S) -> Result<Seen, String> {
+pub(super) fn walk<T: Serialize, S: Sink>(
+    value: &T,
+    style: Style,
+    sink: &mut S,
+) -> Result<Seen, String> {
     with_enough_stack(|depth| {
         sink.restart(style);
         let doubt = Cell::new(if depth.is_deep() { Doubt::MayFail } else { Doubt::None });
         let owner = rust_name::<T>();
-        let mut walker =
-            Walker { sink, depth, style, doubt, owner, fragile: 0, somes: 0, unsigned: POSITIVE, wrote_string: false };
+        let mut walker = Walker {
+            sink,
+            depth,
+            style,
+            doubt,
+            owner,
+            fragile: 0,
+            somes: 0,
+            unsigned: POSITIVE,
+            wrote_string: false,
+        };
         value.serialize(&mut walker)?;
         Ok(Seen { doubt: walker.doubt.get(), fragile: walker.fragile })
     })
@@ -119,7 +135,8 @@ impl<'a, S: Sink> Walker<'a, S> {
     }
 
     fn wide(&mut self, major: u8, tag: u64, number: u128) -> Done {
-        // Serde cannot read these types inside tagged and flattened ones, however small the number is.
+        // Serde cannot read these types inside tagged and flattened ones, however small the number
+        // is.
         self.doubt(Doubt::MayFail);
         if let Ok(number) = u64::try_from(number) {
             return self.head(major, number);
@@ -155,7 +172,12 @@ impl<'a, S: Sink> Walker<'a, S> {
         self.serialize_str(variant)
     }
 
-    fn open(&mut self, major: u8, len: Option<usize>, order: Order) -> Result<Entries<'_, 'a, S>, Error> {
+    fn open(
+        &mut self,
+        major: u8,
+        len: Option<usize>,
+        order: Order,
+    ) -> Result<Entries<'_, 'a, S>, Error> {
         self.enter()?;
         Ok(Entries {
             open: Some(self.sink.open(major, len, order)),
@@ -214,7 +236,11 @@ impl<'w, 'a, S: Sink> Serializer for &'w mut Walker<'a, S> {
 
     fn serialize_i128(self, number: i128) -> Done {
         let bits = number.cast_unsigned();
-        if number < 0 { self.wide(NEGATIVE, cbor::BIG_NEGATIVE, !bits) } else { self.serialize_u128(bits) }
+        if number < 0 {
+            self.wide(NEGATIVE, cbor::BIG_NEGATIVE, !bits)
+        } else {
+            self.serialize_u128(bits)
+        }
     }
 
     fn serialize_f32(self, number: f32) -> Done {
@@ -257,7 +283,8 @@ impl<'w, 'a, S: Sink> Serializer for &'w mut Walker<'a, S> {
     }
 
     fn serialize_unit(self) -> Done {
-        // Inside tagged and flattened types, serde takes a null for `None`, from which it makes no unit.
+        // Inside tagged and flattened types, serde takes a null for `None`, from which it makes no
+        // unit.
         self.doubt(Doubt::MayChange);
         self.nothing(if self.style == Style::First { cbor::NULL } else { cbor::UNDEFINED })
     }
@@ -281,7 +308,13 @@ impl<'w, 'a, S: Sink> Serializer for &'w mut Walker<'a, S> {
         self.serialize_str(variant)
     }
 
-    fn serialize_newtype_variant<T: Serialize + ?Sized>(self, name: &str, _: u32, variant: &str, value: &T) -> Done {
+    fn serialize_newtype_variant<T: Serialize + ?Sized>(
+        self,
+        name: &str,
+        _: u32,
+        variant: &str,
+        value: &T,
+    ) -> Done {
         if (name, variant) == (cbor::TAG_ENUM, cbor::UNTAGGED) {
             self.depth.enter(Level::Container)?;
         } else {
@@ -305,11 +338,23 @@ impl<'w, 'a, S: Sink> Serializer for &'w mut Walker<'a, S> {
         self.serialize_tuple(len)
     }
 
-    fn serialize_tuple_variant(self, name: &str, _: u32, variant: &str, len: usize) -> Result<Self::SerializeSeq, Error> {
+    fn serialize_tuple_variant(
+        self,
+        name: &str,
+        _: u32,
+        variant: &str,
+        len: usize,
+    ) -> Result<Self::SerializeSeq, Error> {
         if (name, variant) == (cbor::TAG_ENUM, cbor::TAGGED) {
             self.enter()?;
             self.unsigned = TAG;
-            return Ok(Entries { walker: self, open: None, in_variant: false, indefinite: false, order: None });
+            return Ok(Entries {
+                walker: self,
+                open: None,
+                in_variant: false,
+                indefinite: false,
+                order: None,
+            });
         }
         self.enter_variant(variant)?;
         Ok(Entries { in_variant: true, ..self.serialize_tuple(len)? })
@@ -317,7 +362,10 @@ impl<'w, 'a, S: Sink> Serializer for &'w mut Walker<'a, S> {
 
     fn serialize_map(self, len: Option<usize>) -> Result<Self::SerializeMap, Error> {
         let order = sorting::of_entries(self.owner, len);
-        Ok(Entries { order, ..self.open(MAP, len, if order.is_some() { Order::Sorted } else { Order::Any })? })
+        Ok(Entries {
+            order,
+            ..self.open(MAP, len, if order.is_some() { Order::Sorted } else { Order::Any })?
+        })
     }
 
     fn collect_seq<I: IntoIterator<Item: Serialize>>(self, items: I) -> Done {
@@ -327,10 +375,15 @@ impl<'w, 'a, S: Sink> Serializer for &'w mut Walker<'a, S> {
         ser::SerializeSeq::end(entries)
     }
 
-    fn collect_map<K: Serialize, V: Serialize, I: IntoIterator<Item = (K, V)>>(self, items: I) -> Done {
+    fn collect_map<K: Serialize, V: Serialize, I: IntoIterator<Item = (K, V)>>(
+        self,
+        items: I,
+    ) -> Done {
         let mut items = items.into_iter();
         let mut entries = self.open(MAP, exact(items.size_hint()), sorting::of::<I>())?;
-        items.try_for_each(|(key, value)| ser::SerializeMap::serialize_entry(&mut entries, &key, &value))?;
+        items.try_for_each(|(key, value)| {
+            ser::SerializeMap::serialize_entry(&mut entries, &key, &value)
+        })?;
         ser::SerializeMap::end(entries)
     }
 
@@ -338,7 +391,13 @@ impl<'w, 'a, S: Sink> Serializer for &'w mut Walker<'a, S> {
         self.open(MAP, Some(len), Order::Any)
     }
 
-    fn serialize_struct_variant(self, _: &str, _: u32, variant: &str, len: usize) -> Result<Self::SerializeMap, Error> {
+    fn serialize_struct_variant(
+        self,
+        _: &str,
+        _: u32,
+        variant: &str,
+        len: usize,
+    ) -> Result<Self::SerializeMap, Error> {
         self.enter_variant(variant)?;
         Ok(Entries { in_variant: true, ..self.serialize_struct("", len)? })
     }
@@ -370,7 +429,9 @@ macro_rules! entries {
 
             $($more)?
 
-            fn $method<T: Serialize + ?Sized>(&mut self, $($field: &'static str,)? value: &T) -> Done {
+            fn $method<T: Serialize + ?Sized>(
+                &mut self, $($field: &'static str,)? value: &T
+            ) -> Done {
                 $(self.walker.sink.string(TEXT, $field.as_bytes());)?
                 self.walker.owner = rust_name::<T>();
                 value.serialize(&mut *self.walker)?;
@@ -412,7 +473,8 @@ entries!(
             order.note_key(self.walker.owner);
         }
         key.serialize(&mut *self.walker)?;
-        // A struct with a flattened map has no length. Its keys are read as field names, which the first format limits to strings.
+        // A struct with a flattened map has no length. Its keys are read as field names, which the
+        // first format limits to strings.
         if self.indefinite && !self.walker.wrote_string {
             self.walker.doubt(Doubt::MayFail);
         }

@@ -1,7 +1,7 @@
 //! Finds out whether a running member could start again.
 //!
-//! A process keeps its open files after their removal, and reads most of them only at its start. So one loop probes the name of
-//! each file that a start needs, and a slower one scrubs the bytes.
+//! A process keeps its open files after their removal, and reads most of them only at its start. So
+//! one loop probes the name of each file that a start needs, and a slower one scrubs the bytes.
 //!
 //! | file | gone | damaged, or unreadable for long |
 //! | --- | --- | --- |
@@ -67,7 +67,9 @@ struct Findings {
 impl Findings {
     /// Forgets the files that were replaced, and describes the rest.
     fn describe(&mut self, needed: &[Needed]) -> Option<String> {
-        self.files.retain(|file, _| needed.iter().any(|it| it.file == *file && (it.is_given_up || !is_snapshot(file))));
+        self.files.retain(|file, _| {
+            needed.iter().any(|it| it.file == *file && (it.is_given_up || !is_snapshot(file)))
+        });
         let mut all = self.obstacle.iter().chain(self.files.values());
         let first = all.next()?;
         Some(match all.count() {
@@ -84,7 +86,9 @@ fn is_snapshot(file: &FileName) -> bool {
 fn remedy(file: &FileName) -> &'static str {
     match Owner::of(file) {
         Owner::Segment(_) => "keep the member running until a snapshot has replaced it",
-        Owner::Snapshot(_) | Owner::Identity => "keep the member running until it has written the file anew",
+        Owner::Snapshot(_) | Owner::Identity => {
+            "keep the member running until it has written the file anew"
+        }
         _ => "take a backup, and replace this member",
     }
 }
@@ -119,7 +123,9 @@ impl<E: Env> Watch<'_, E> {
                 match self.examine(&needed).await {
                     None => _ = lock(&self.findings).files.remove(&needed.file),
                     Some(Condition::Damaged) => self.replace(&needed.file, "is damaged"),
-                    Some(Condition::Unreadable(error)) => self.replace(&needed.file, &format!("cannot be read ({error})")),
+                    Some(Condition::Unreadable(error)) => {
+                        self.replace(&needed.file, &format!("cannot be read ({error})"))
+                    }
                 }
             }
             self.publish();
@@ -182,14 +188,21 @@ impl<E: Env> Watch<'_, E> {
             let path = path_of(&self.inner.env, &file.0);
             node.halt_because(
                 HaltReason::FileGone,
-                format!("{path}; if the folder was only moved, start the member there; otherwise {REJOIN}"),
+                format!(
+                    "{path}; if the folder was only moved, start the member there; otherwise \
+                     {REJOIN}"
+                ),
             );
         }
     }
 
     fn replace(&self, file: &FileName, finding: &str) {
         let Some(node) = self.inner.running().ok().filter(|_| self.is_needed(file)) else { return };
-        let text = format!("{} {finding}; check the disk, and {}", path_of(&self.inner.env, &file.0), remedy(file));
+        let text = format!(
+            "{} {finding}; check the disk, and {}",
+            path_of(&self.inner.env, &file.0),
+            remedy(file)
+        );
         // The replacement may be there before any status shows the problem.
         if lock(&self.findings).files.insert(file.clone(), text.clone()).is_none() {
             tracing::warn!(target: "squall", node = self.inner.id.0, "{text}");

@@ -1,5 +1,5 @@
-//! Finds the problems of a running member that stop no call: lost files, members that lag, certificates that expire, and a `tend`
-//! that panics.
+//! Finds the problems of a running member that stop no call: lost files, members that lag,
+//! certificates that expire, and a `tend` that panics.
 //!
 //! Not here: splits (`rivals`), and versions and differing states (`survey`).
 
@@ -35,11 +35,19 @@ pub(super) async fn watch<E: Env>(inner: &Inner<E>) {
     #[cfg(feature = "metrics")]
     let mut figures = super::maintenance::metrics::Figures::default();
     loop {
-        note(inner, ProblemKind::Certificate, inner.env.certificate_problem().await.filter(|_| !mutant!(ExpiryUnreported)));
+        note(
+            inner,
+            ProblemKind::Certificate,
+            inner.env.certificate_problem().await.filter(|_| !mutant!(ExpiryUnreported)),
+        );
         let snapshots = inner.running().map(|shared| shared.snapshots_under_way()).ok();
         let status = inner.status();
         if rounds.next() == Some(0) {
-            note(inner, ProblemKind::Lagging, lags.look(&status, snapshots.as_deref().unwrap_or_default()));
+            note(
+                inner,
+                ProblemKind::Lagging,
+                lags.look(&status, snapshots.as_deref().unwrap_or_default()),
+            );
         }
         #[cfg(feature = "metrics")]
         figures.publish(&inner.status(), &inner.stats());
@@ -67,31 +75,41 @@ impl Lags {
         let mut before = std::mem::take(&mut self.0);
         status.role?;
         let mut lags = |node, done, missing| {
-            let concerns = |work: &&UnderWay| node == if let Work::Sending { to } = work.work { to } else { status.id };
-            let snapshot_bytes = snapshots.iter().filter(concerns).map(|work| work.bytes).reduce(u64::saturating_add);
+            let concerns = |work: &&UnderWay| {
+                node == if let Work::Sending { to } = work.work { to } else { status.id }
+            };
+            let snapshot_bytes = snapshots
+                .iter()
+                .filter(concerns)
+                .map(|work| work.bytes)
+                .reduce(u64::saturating_add);
             self.0.entry(node).or_insert(before.remove(&node).unwrap_or_default()).look(Position {
                 done,
                 missing,
                 snapshot_bytes,
             })
         };
-        let (Status { id, applied_index, commit_index, last_index, .. }, mut lines) = (status, Vec::new());
-        // A leader whose disk hangs steps down, unless it is the only voter. That one just commits nothing.
-        let votes_alone = status.members.iter().all(|member| member.id == *id || member.kind == Kind::Learner);
+        let (Status { id, applied_index, commit_index, last_index, .. }, mut lines) =
+            (status, Vec::new());
+        // A leader whose disk hangs steps down, unless it is the only voter. That one just commits
+        // nothing.
+        let votes_alone =
+            status.members.iter().all(|member| member.id == *id || member.kind == Kind::Learner);
         let due = if votes_alone { last_index } else { commit_index };
         if lags(*id, applied_index.0, due.0.saturating_sub(applied_index.0)) {
             lines.push(format!(
-                "node {id} does not catch up: it has applied {applied_index} of {due} entries; look for a slow \
-                 or blocked command or read, and at its disk"
+                "node {id} does not catch up: it has applied {applied_index} of {due} entries; \
+                 look for a slow or blocked command or read, and at its disk"
             ));
         }
         // A member that cannot be reached is reported as that.
-        let reached = status.members.iter().filter(|member| member.breaker == Some(Breaker::Closed));
+        let reached =
+            status.members.iter().filter(|member| member.breaker == Some(Breaker::Closed));
         for (peer, missing) in reached.filter_map(|member| Some((member.id, member.lag?))) {
             if lags(peer, last_index.0.saturating_sub(missing), missing) {
                 lines.push(format!(
-                    "node {peer} does not catch up: its log lacks {missing} of {last_index} entries; look at its disk, its network \
-                     and its warnings"
+                    "node {peer} does not catch up: its log lacks {missing} of {last_index} \
+                     entries; look at its disk, its network and its warnings"
                 ));
             }
         }

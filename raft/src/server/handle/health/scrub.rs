@@ -12,7 +12,8 @@ use crate::store::names::Owner;
 use crate::store::reader::{Reader, Step};
 use crate::store::snapshot::{RECORD_HEADER_BYTES, Records};
 
-/// The length of a read, unless a frame is longer. A write of the log may have to wait for it. No identity file is longer.
+/// The length of a read, unless a frame is longer. A write of the log may have to wait for it. No
+/// identity file is longer.
 const PIECE_BYTES: u64 = 1 << 20;
 
 /// The check of one file.
@@ -50,9 +51,13 @@ impl Scrub {
     pub fn of(Needed { file, bytes, .. }: &Needed) -> Option<Self> {
         let (expected, len) = match Owner::of(file) {
             Owner::Identity => (Expected::Record(is_identity_record), PIECE_BYTES),
-            Owner::Snapshot(_) => (Expected::Snapshot(Records::default(), 0), PIECE_BYTES.min(*bytes)),
+            Owner::Snapshot(_) => {
+                (Expected::Snapshot(Records::default(), 0), PIECE_BYTES.min(*bytes))
+            }
             Owner::Segment(segment) => (Expected::Header(segment), SECTOR_BYTES as u64),
-            _ if &*file.0 == MEMBER => (Expected::Record(|bytes| Record::decode(bytes).is_some()), PIECE_BYTES),
+            _ if &*file.0 == MEMBER => {
+                (Expected::Record(|bytes| Record::decode(bytes).is_some()), PIECE_BYTES)
+            }
             _ => return None,
         };
         Some(Self { file: file.clone(), end: *bytes, offset: 0, len, expected })
@@ -74,7 +79,11 @@ impl Scrub {
                     let Ok(record) = record else { return Progress::Wrong };
                     *checked += (RECORD_HEADER_BYTES + record.len()) as u64;
                 }
-                if *checked == self.end { Progress::Whole } else { self.continue_at(self.offset + self.len, 1) }
+                if *checked == self.end {
+                    Progress::Whole
+                } else {
+                    self.continue_at(self.offset + self.len, 1)
+                }
             }
             &mut Expected::Header(segment) => self.take_header(segment, bytes),
             &mut Expected::LastByte(reader) => self.take_frames(reader, &[]),
@@ -84,7 +93,9 @@ impl Scrub {
 
     fn take_header(&mut self, segment: SegmentId, bytes: &[u8]) -> Progress {
         let header = bytes.first_chunk().and_then(|sector| FileHeader::decode(sector).ok());
-        let Some(header) = header.filter(|header| header.segment == segment) else { return Progress::Wrong };
+        let Some(header) = header.filter(|header| header.segment == segment) else {
+            return Progress::Wrong;
+        };
         self.expected = Expected::LastByte(Reader::new(&header));
         (self.offset, self.len) = (header.file_bytes.max(self.end) - 1, 1);
         Progress::Continues
@@ -93,7 +104,9 @@ impl Scrub {
     fn take_frames(&mut self, mut reader: Reader, mut bytes: &[u8]) -> Progress {
         while reader.offset() < self.end {
             match reader.check(bytes) {
-                Step::Complete(frame) => bytes = &bytes[usize::try_from(frame.len).expect("it is in memory")..],
+                Step::Complete(frame) => {
+                    bytes = &bytes[usize::try_from(frame.len).expect("it is in memory")..]
+                }
                 Step::Incomplete { needed } => {
                     self.expected = Expected::Frames(reader);
                     return self.continue_at(reader.offset(), needed);

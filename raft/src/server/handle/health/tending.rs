@@ -1,6 +1,7 @@
 //! Runs [`Machine::tend`](crate::Machine::tend), and begins it again after a panic.
 //!
-//! `tend` changes the state only by commands, so its panic damages nothing, and the member does not halt.
+//! `tend` changes the state only by commands, so its panic damages nothing, and the member does not
+//! halt.
 
 use std::future::poll_fn;
 use std::io;
@@ -17,7 +18,8 @@ const SECOND_NS: u64 = 1_000_000_000;
 /// The pause after a panic doubles up to this one.
 const PAUSE_MAX_NS: u64 = 60 * SECOND_NS;
 
-/// The problem ends when a run has lasted so much longer than the one that panicked, but after a minute at most.
+/// The problem ends when a run has lasted so much longer than the one that panicked, but after a
+/// minute at most.
 const PROOF_NS: u64 = 10 * SECOND_NS;
 
 /// Works until `tend` returns or the member ends.
@@ -36,9 +38,13 @@ async fn until_it_returns<E: Env>(raft: &Untyped<E>) {
     while let Err(panic) = ended
         && !mutant!(PanicEndsTend)
     {
-        let proof_ns = env.now().0.saturating_sub(began.0).saturating_add(PROOF_NS).min(PAUSE_MAX_NS);
+        let proof_ns =
+            env.now().0.saturating_sub(began.0).saturating_add(PROOF_NS).min(PAUSE_MAX_NS);
         let words = panic.to_string().replace('\n', " ");
-        let text = format!("`tend` has failed, and begins again after {} s: {words}", pause_ns / SECOND_NS);
+        let text = format!(
+            "`tend` has failed, and begins again after {} s: {words}",
+            pause_ns / SECOND_NS
+        );
         note(inner, ProblemKind::Tend, Some(text));
         inner.pause(pause_ns).await;
         (began, pause_ns) = (env.now(), (2 * pause_ns).min(PAUSE_MAX_NS));

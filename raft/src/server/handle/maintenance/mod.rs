@@ -1,7 +1,9 @@
-//! The work of a handle beside its server: it keeps addresses right, takes snapshots by time, and stops a removed member.
+//! The work of a handle beside its server: it keeps addresses right, takes snapshots by time, and
+//! stops a removed member.
 //!
-//! A member that has moved tells its address in each handshake, and writes it into the log as soon as there is a leader. If all
-//! members have moved, none can dial another. The list of the builder or the file `peers` then gives the first contacts.
+//! A member that has moved tells its address in each handshake, and writes it into the log as soon
+//! as there is a leader. If all members have moved, none can dial another. The list of the builder
+//! or the file `peers` then gives the first contacts.
 //!
 //! Not here: the proof of a removal ([`self::removal`]).
 
@@ -47,7 +49,13 @@ impl Maintenance {
     /// Works until the task is aborted.
     pub async fn run<E: Env>(mut self, inner: Arc<Inner<E>>) {
         let file = self.file.take();
-        tokio::join!(biased; self.follow(&inner), self.keep_in_touch(&inner), keep_file(&inner, file), self.take_snapshots(&inner));
+        tokio::join!(
+            biased;
+            self.follow(&inner),
+            self.keep_in_touch(&inner),
+            keep_file(&inner, file),
+            self.take_snapshots(&inner)
+        );
     }
 
     /// Tells the member's own client the members, and notices a removal.
@@ -77,7 +85,10 @@ impl Maintenance {
             }
             if !hears_leader(&status, inner.scale.ns(SILENCE_NS)) {
                 self.look_for_members(inner, &status).await;
-            } else if status.member(inner.id).is_some() && !inner.is_address_in_log() && inner.has_joined() {
+            } else if status.member(inner.id).is_some()
+                && !inner.is_address_in_log()
+                && inner.has_joined()
+            {
                 // The next round tries again.
                 drop(inner.client.change(Change::default().at(inner.id, &inner.address)).await);
             }
@@ -85,35 +96,51 @@ impl Maintenance {
         }
     }
 
-    /// Asks the list and the known members where the others are, and whether this one is still a member.
+    /// Asks the list and the known members where the others are, and whether this one is still a
+    /// member.
     async fn look_for_members<E: Env>(&self, inner: &Inner<E>, own: &Status) {
         let known = own.members.iter().filter_map(|member| member.address.as_ref());
-        let addresses = BTreeSet::from_iter(self.list.iter().chain(known).filter(|address| **address != inner.address));
-        let seen =
-            probe::survey(&inner.env, &Vec::from_iter(addresses.into_iter().cloned()), &Question::of_member(inner.scale)).await;
+        let addresses = BTreeSet::from_iter(
+            self.list.iter().chain(known).filter(|address| **address != inner.address),
+        );
+        let seen = probe::survey(
+            &inner.env,
+            &Vec::from_iter(addresses.into_iter().cloned()),
+            &Question::of_member(inner.scale),
+        )
+        .await;
         for (address, theirs) in probe::answers(&seen) {
             if theirs.id == own.id || !are_kin(own, theirs) {
                 continue;
             }
             inner.ask_about_removal(theirs, address).await;
-            // A member may have connected during the questions. It has told its address then, and this answer may be older.
+            // A member may have connected during the questions. It has told its address then, and
+            // this answer may be older.
             let own = &inner.status();
-            for (member, address) in working_addresses(theirs, address).filter(|(id, _)| *id != own.id && !reaches(own, *id)) {
+            for (member, address) in working_addresses(theirs, address)
+                .filter(|(id, _)| *id != own.id && !reaches(own, *id))
+            {
                 inner.learn_address(member, address);
             }
             // The log of a node that is no member does not lead its client to the leader.
             if !inner.has_joined() && !mutant!(JoinKeepsFirstAddresses) || own.is_removed {
-                working_addresses(theirs, address).for_each(|(member, address)| inner.client.know(member, address));
+                working_addresses(theirs, address)
+                    .for_each(|(member, address)| inner.client.know(member, address));
             }
         }
-        let has_new_leader = |theirs: &Status| are_kin(own, theirs) && theirs.leader.is_some_and(|id| own.member(id).is_none());
-        if let Some(peer) = seen.iter().find(|seen| inner.has_joined() && seen.status().is_ok_and(has_new_leader)) {
+        let has_new_leader = |theirs: &Status| {
+            are_kin(own, theirs) && theirs.leader.is_some_and(|id| own.member(id).is_none())
+        };
+        if let Some(peer) =
+            seen.iter().find(|seen| inner.has_joined() && seen.status().is_ok_and(has_new_leader))
+        {
             // The next round tries again.
             drop(announce_address(inner, peer).await);
         }
     }
 
-    /// Each pause is drawn between the interval and twice that, so that the members take their snapshots at different times.
+    /// Each pause is drawn between the interval and twice that, so that the members take their
+    /// snapshots at different times.
     async fn take_snapshots<E: Env>(&self, inner: &Inner<E>) {
         let Some(interval_ns) = self.snapshot_interval.map(nanos) else { return };
         loop {
@@ -126,14 +153,20 @@ impl Maintenance {
     }
 }
 
-/// Gives this member's address to the leader of a peer, if that leader looks for it elsewhere. The member's log lacks that leader, so
-/// no handshake would tell it.
+/// Gives this member's address to the leader of a peer, if that leader looks for it elsewhere. The
+/// member's log lacks that leader, so no handshake would tell it.
 async fn announce_address<E: Env>(inner: &Inner<E>, peer: &Sighting) -> Result<(), Failure> {
-    let client = ClusterClient::of_sightings(&inner.env, std::slice::from_ref(peer), ClusterPin::of_member(inner.scale))
-        .map_err(Failure::Address)?;
+    let client = ClusterClient::of_sightings(
+        &inner.env,
+        std::slice::from_ref(peer),
+        ClusterPin::of_member(inner.scale),
+    )
+    .map_err(Failure::Address)?;
     let client = client.within(Duration::from_nanos(inner.scale.ns(SILENCE_NS)));
     let leader = client.status_of_leader(client.deadline()).await?;
-    if !reaches(&leader, inner.id) && leader.member(inner.id).is_some_and(|me| me.address.as_ref() != Some(&inner.address)) {
+    if !reaches(&leader, inner.id)
+        && leader.member(inner.id).is_some_and(|me| me.address.as_ref() != Some(&inner.address))
+    {
         client.change(Change::default().at(inner.id, &inner.address)).await?;
     }
     Ok(())
@@ -145,7 +178,9 @@ async fn keep_file<E: Env>(inner: &Inner<E>, file: Option<PeersFile>) {
     while inner.hub.until(|view| view.is_running.then_some(())).await.is_ok() {
         let Ok((edited, back)) = file.begin_exchange(inner.status()).await else { return };
         match edited {
-            Ok(edited) => edited.iter().for_each(|(node, address)| inner.learn_address(*node, address)),
+            Ok(edited) => {
+                edited.iter().for_each(|(node, address)| inner.learn_address(*node, address))
+            }
             Err(why) => tracing::warn!(target: "squall", node = inner.id.0, "{why}"),
         }
         file = back;
@@ -164,10 +199,17 @@ fn reaches(status: &Status, id: NodeId) -> bool {
 }
 
 /// The addresses of a member that has answered at `asked`, and of those that it reaches.
-fn working_addresses<'a>(status: &'a Status, asked: &'a str) -> impl Iterator<Item = (NodeId, &'a str)> {
-    status.members.iter().filter(|member| member.id == status.id || reaches(status, member.id)).filter_map(move |member| {
-        // `asked` may be a load balancer, but only a handle knows its own address.
-        let is_server = member.id == status.id && status.machine.is_none();
-        Some((member.id, if is_server { asked } else { member.address.as_deref()? }))
-    })
+fn working_addresses<'a>(
+    status: &'a Status,
+    asked: &'a str,
+) -> impl Iterator<Item = (NodeId, &'a str)> {
+    status
+        .members
+        .iter()
+        .filter(|member| member.id == status.id || reaches(status, member.id))
+        .filter_map(move |member| {
+            // `asked` may be a load balancer, but only a handle knows its own address.
+            let is_server = member.id == status.id && status.machine.is_none();
+            Some((member.id, if is_server { asked } else { member.address.as_deref()? }))
+        })
 }

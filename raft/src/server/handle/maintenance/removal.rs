@@ -1,7 +1,8 @@
-//! Finds out from a peer that this member was removed. No log tells that to a member that was away until the entry was purged.
+//! Finds out from a peer that this member was removed. No log tells that to a member that was away
+//! until the entry was purged.
 //!
-//! A peer may be behind, and its last change may never be committed. So only a committed configuration counts, and only if the
-//! peer has committed the index of the member's own.
+//! A peer may be behind, and its last change may never be committed. So only a committed
+//! configuration counts, and only if the peer has committed the index of the member's own.
 //!
 //! Not here: the choice of the peers, and the stop ([`crate::server::handle::maintenance`]).
 
@@ -19,25 +20,37 @@ use crate::types::{LogIndex, NodeId};
 const ANSWER_NS: u64 = 2_000_000_000;
 
 impl<E: Env> Inner<E> {
-    /// Notes the removal of this member, if the peer that has answered with this status can prove it. The peer must be
-    /// [kin](crate::server::connecting::cluster_pin::are_kin), or its indexes mean nothing here.
+    /// Notes the removal of this member, if the peer that has answered with this status can prove
+    /// it. The peer must be [kin](crate::server::connecting::cluster_pin::are_kin), or its indexes
+    /// mean nothing here.
     pub(in crate::server::handle) async fn ask_about_removal(&self, peer: &Status, address: &str) {
         if !self.has_joined() || self.hub.is_removed() || peer.member(self.id).is_some() {
             return;
         }
-        // The status is the older answer, so an entry up to its commit index cannot have been replaced in between.
+        // The status is the older answer, so an entry up to its commit index cannot have been
+        // replaced in between.
         let options = Options::new(peer.cluster, peer.id, address);
-        let client = Client::bound(self.env.clone(), options, ClusterPin::of_member(self.scale).into());
-        let Ok(Reply::Members { since, members }) = client.ask(Request::Members, self.scale.ns(ANSWER_NS)).await else { return };
+        let client =
+            Client::bound(self.env.clone(), options, ClusterPin::of_member(self.scale).into());
+        let Ok(Reply::Members { since, members }) =
+            client.ask(Request::Members, self.scale.ns(ANSWER_NS)).await
+        else {
+            return;
+        };
         let Ok(shared) = self.running() else { return };
         let is_proved = shared.has_core_that(&|core| {
             let (own_since, own) = core.present_members();
-            // A crash may have taken the entry that added it. A peer that lacks this entry, too, proves nothing.
+            // A crash may have taken the entry that added it. A peer that lacks this entry, too,
+            // proves nothing.
             let earlier = [LogIndex(own_since.0.saturating_sub(1)), core.log().head().index];
-            let was_added = own.contains(self.id) || earlier.iter().any(|at| core.members_at(*at).contains(self.id));
-            // Later changes may hide that entry here. A present leader has it in any case, because it was committed.
-            let has_all = own_since > LogIndex(0) && peer.is_leader() && peer.term >= core.hard_state().term;
-            (was_added || has_all && !mutant!(BatchedRemovalMissed)) && proves_removal(self.id, own_since, peer, since, &members)
+            let was_added = own.contains(self.id)
+                || earlier.iter().any(|at| core.members_at(*at).contains(self.id));
+            // Later changes may hide that entry here. A present leader has it in any case, because
+            // it was committed.
+            let has_all =
+                own_since > LogIndex(0) && peer.is_leader() && peer.term >= core.hard_state().term;
+            (was_added || has_all && !mutant!(BatchedRemovalMissed))
+                && proves_removal(self.id, own_since, peer, since, &members)
         });
         if is_proved && !mutant!(RemovalOnlyFromLog) {
             log_removal(self.id, since);
@@ -46,10 +59,18 @@ impl<E: Env> Inner<E> {
     }
 }
 
-/// `own_since` and `since` are the entries of the last configurations of this member and of the peer.
-fn proves_removal(me: NodeId, own_since: LogIndex, peer: &Status, since: LogIndex, members: &Configuration) -> bool {
+/// `own_since` and `since` are the entries of the last configurations of this member and of the
+/// peer.
+fn proves_removal(
+    me: NodeId,
+    own_since: LogIndex,
+    peer: &Status,
+    since: LogIndex,
+    members: &Configuration,
+) -> bool {
     // The first members of a node stem from its settings, and from no entry.
-    let is_committed = LogIndex(0) < since && since <= peer.commit_index && members.contains(peer.id);
+    let is_committed =
+        LogIndex(0) < since && since <= peer.commit_index && members.contains(peer.id);
     is_committed && own_since <= peer.commit_index && !members.contains(me)
 }
 
@@ -59,9 +80,11 @@ mod tests {
 
     #[test]
     fn only_a_later_committed_configuration_is_proof() {
-        let voters = |ids: [u64; 3]| Configuration::of_voters(ids.map(NodeId)).expect("three voters");
+        let voters =
+            |ids: [u64; 3]| Configuration::of_voters(ids.map(NodeId)).expect("three voters");
         let proves = |own_since, ids, since, commit| {
-            let peer = Status { id: NodeId(4), commit_index: LogIndex(commit), ..Status::default() };
+            let peer =
+                Status { id: NodeId(4), commit_index: LogIndex(commit), ..Status::default() };
             proves_removal(NodeId(1), LogIndex(own_since), &peer, LogIndex(since), &voters(ids))
         };
         assert!(proves(10, [2, 3, 4], 20, 20));

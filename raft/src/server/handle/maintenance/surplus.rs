@@ -1,9 +1,11 @@
 //! A leader removes a voter that has been silent for long, if the cluster has more voters than [its
 //! setting](crate::server::handle::Builder::voters).
 //!
-//! Such a voter remains when a new machine starts before an old one stops. It weakens the quorum, and keeps an upgrade from ending.
+//! Such a voter remains when a new machine starts before an old one stops. It weakens the quorum,
+//! and keeps an upgrade from ending.
 //!
-//! Not here: the voter that a joining node replaces ([`crate::server::handle::start::replacement`]).
+//! Not here: the voter that a joining node replaces
+//! ([`crate::server::handle::start::replacement`]).
 
 use crate::membership::Change;
 use crate::scale::Scale;
@@ -41,10 +43,13 @@ async fn remove_one<E: Env>(inner: &Inner<E>) -> Result<(), Failure> {
     // The voter may have returned during the questions, or a joining node may have replaced it.
     let members = inner.client.configuration(inner.client.deadline()).await?;
     let own = inner.status();
-    let were_all_asked = !members.is_joint() && voters(&own).map(|it| it.id).eq(voters(&before).map(|it| it.id));
+    let were_all_asked =
+        !members.is_joint() && voters(&own).map(|it| it.id).eq(voters(&before).map(|it| it.id));
     if let Some(silent) = surplus(&own, &running, inner.scale).filter(|_| were_all_asked) {
         inner.client.change(Change::default().only_if(members).without(silent.id)).await?;
-        tracing::warn!(target: "squall", node = own.id.0, "has removed the surplus {silent}, which was silent");
+        tracing::warn!(
+            target: "squall", node = own.id.0, "has removed the surplus {silent}, which was silent"
+        );
     }
     Ok(())
 }
@@ -53,14 +58,19 @@ fn voters(status: &Status) -> impl Iterator<Item = &Member> {
     status.members.iter().filter(|member| member.kind != Kind::Learner)
 }
 
-/// The voter that a leader should remove. `running` has the other voters that answer at their addresses.
+/// The voter that a leader should remove. `running` has the other voters that answer at their
+/// addresses.
 fn surplus<'a>(own: &'a Status, running: &[Status], scale: Scale) -> Option<&'a Member> {
     // While a cluster grows, its older members still have the lower number.
-    let wanted = running.iter().filter_map(|other| other.gossip.voters).fold(own.gossip.voters?, usize::max);
+    let wanted =
+        running.iter().filter_map(|other| other.gossip.voters).fold(own.gossip.voters?, usize::max);
     if !own.is_leader() || voters(own).count() <= wanted {
         return None;
     }
-    let is_gone = |it: &&Member| it.last_contact >= Some(long_silence(scale)) && running.iter().all(|other| other.id != it.id);
+    let is_gone = |it: &&Member| {
+        it.last_contact >= Some(long_silence(scale))
+            && running.iter().all(|other| other.id != it.id)
+    };
     voters(own).filter(is_gone).max_by_key(|member| member.last_contact)
 }
 
@@ -75,12 +85,18 @@ mod tests {
     use crate::types::NodeId;
 
     fn status(id: u64, voters: Option<usize>) -> Status {
-        Status { id: NodeId(id), gossip: Gossip { voters, ..Gossip::default() }, ..Status::default() }
+        Status {
+            id: NodeId(id),
+            gossip: Gossip { voters, ..Gossip::default() },
+            ..Status::default()
+        }
     }
 
     /// Node 1 leads four voters, and has not heard node 4 for 12 s.
     fn leaves(voters: Option<usize>, running: &[Status], election_seconds: u64) -> bool {
-        let mut members = Member::all_of(&Configuration::of_voters([1, 2, 3, 4].map(NodeId)).expect("four voters"));
+        let mut members = Member::all_of(
+            &Configuration::of_voters([1, 2, 3, 4].map(NodeId)).expect("four voters"),
+        );
         members[3].last_contact = Some(Duration::from_secs(12));
         let leader = Status { members, role: Some(RoleKind::Leader), ..status(1, voters) };
         surplus(&leader, running, Scale(election_seconds * 1_000_000_000)).is_some()

@@ -1,6 +1,8 @@
-//! Reads at a handle: the member makes sure that its state is recent enough, and lends it to a closure.
+//! Reads at a handle: the member makes sure that its state is recent enough, and lends it to a
+//! closure.
 //!
-//! Not here: the loan (`server/shared_node/applying.rs`), and what each kind of read relies on ([`crate::node::request`]).
+//! Not here: the loan (`server/shared_node/applying.rs`), and what each kind of read relies on
+//! ([`crate::node::request`]).
 
 pub(super) mod queue;
 
@@ -27,13 +29,15 @@ const PAUSE_NS: u64 = 10_000_000;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Consistency {
-    /// It reflects every command that was answered before, at any member. The leader asks a quorum for that.
+    /// It reflects every command that was answered before, at any member. The leader asks a quorum
+    /// for that.
     #[default]
     Linearizable,
-    /// The same, but a leader relies on clocks and asks nobody. Do not use it on machines that may be paused: see
-    /// [`Config::clock_drift_ppm`](crate::Config::clock_drift_ppm).
+    /// The same, but a leader relies on clocks and asks nobody. Do not use it on machines that may
+    /// be paused: see [`Config::clock_drift_ppm`](crate::Config::clock_drift_ppm).
     Lease,
-    /// It includes the entry with this index, such as that of an [earlier command](super::Done::index). It needs no leader.
+    /// It includes the entry with this index, such as that of an [earlier
+    /// command](super::Done::index). It needs no leader.
     AtLeast(LogIndex),
     /// It is what this member has now, which may be old. It needs no leader.
     Local,
@@ -42,11 +46,16 @@ pub enum Consistency {
 impl<M: Replicated, E: Env> Raft<M, E> {
     /// Looks at a state that reflects every command that was answered before, at any member.
     ///
-    /// The closure runs on the thread of the state machine. Commands wait for it, but elections and replication do not.
+    /// The closure runs on the thread of the state machine. Commands wait for it, but elections and
+    /// replication do not.
     ///
     /// # Errors
-    /// [`Failure::OutOfTime`] without a leader and a quorum, or the reason why this member has ended.
-    pub async fn read<R: Send + 'static>(&self, read: impl FnOnce(&M::State) -> R + Send + 'static) -> Result<R, Failure> {
+    /// [`Failure::OutOfTime`] without a leader and a quorum, or the reason why this member has
+    /// ended.
+    pub async fn read<R: Send + 'static>(
+        &self,
+        read: impl FnOnce(&M::State) -> R + Send + 'static,
+    ) -> Result<R, Failure> {
         self.read_with(Consistency::Linearizable, read).await
     }
 
@@ -64,7 +73,8 @@ impl<M: Replicated, E: Env> Raft<M, E> {
         Ok(*value.downcast().expect("the closure above has made the value"))
     }
 
-    /// Waits until the leader has applied every command that it had accepted before this call, and this member has, too.
+    /// Waits until the leader has applied every command that it had accepted before this call, and
+    /// this member has, too.
     ///
     /// # Errors
     /// As [`Self::read`].
@@ -121,9 +131,9 @@ impl<E: Env> Untyped<E> {
                 Ok(Err(panic)) => resume_unwind(panic),
                 Ok(Ok(None)) | Err(_) => Err(match self.inner.running() {
                     Err(failure) => failure,
-                    Ok(_) if self.inner.is_witness() => {
-                        Failure::Invalid("found a witness, expected a member with a state to read".to_owned())
-                    }
+                    Ok(_) if self.inner.is_witness() => Failure::Invalid(
+                        "found a witness, expected a member with a state to read".to_owned(),
+                    ),
                     Ok(_) => Failure::Stopped,
                 }),
             }
@@ -134,7 +144,12 @@ impl<E: Env> Untyped<E> {
     /// Waits until the state is recent enough and decoded.
     pub async fn wait_for_state(&self, consistency: Consistency) -> Result<(), Failure> {
         let has_state = self.inner.hooks.has_state;
-        self.read(consistency, Box::new(move |machine| has_state(machine).then(|| Box::new(()) as _))).await.map(drop)
+        self.read(
+            consistency,
+            Box::new(move |machine| has_state(machine).then(|| Box::new(()) as _)),
+        )
+        .await
+        .map(drop)
     }
 
     #[inline(never)]
@@ -147,20 +162,37 @@ impl<E: Env> Untyped<E> {
 
     #[inline(never)]
     fn verify_leader(&self) -> Boxed<'_, Result<(), Failure>> {
-        Box::pin(self.in_time(async { self.confirm(Request::Query { query: Bytes::new() }).await?.map_err(Failure::Refused) }))
+        Box::pin(self.in_time(async {
+            self.confirm(Request::Query { query: Bytes::new() }).await?.map_err(Failure::Refused)
+        }))
     }
 
     /// Waits until the state is recent enough.
     async fn catch_up(&self, consistency: Consistency) -> Result<(), Failure> {
         loop {
             let request = match consistency {
-                Consistency::Local => return self.inner.hub.until(|view| view.is_running.then_some(())).await,
-                Consistency::AtLeast(index) => return self.inner.hub.until(|view| (view.applied >= index).then_some(())).await,
-                Consistency::Lease if mutant!(LeaseReadWithoutLease) && self.inner.hub.view()?.leadership.is_leader => {
+                Consistency::Local => {
+                    return self.inner.hub.until(|view| view.is_running.then_some(())).await;
+                }
+                Consistency::AtLeast(index) => {
+                    return self
+                        .inner
+                        .hub
+                        .until(|view| (view.applied >= index).then_some(()))
+                        .await;
+                }
+                Consistency::Lease
+                    if mutant!(LeaseReadWithoutLease)
+                        && self.inner.hub.view()?.leadership.is_leader =>
+                {
                     return Ok(());
                 }
-                Consistency::Lease if self.inner.hub.view()?.leadership.is_leader => Request::LeaseQuery { query: Bytes::new() },
-                Consistency::Lease | Consistency::Linearizable => Request::FollowerQuery { query: Bytes::new() },
+                Consistency::Lease if self.inner.hub.view()?.leadership.is_leader => {
+                    Request::LeaseQuery { query: Bytes::new() }
+                }
+                Consistency::Lease | Consistency::Linearizable => {
+                    Request::FollowerQuery { query: Bytes::new() }
+                }
             };
             if self.confirm(request).await?.is_ok() {
                 return Ok(());

@@ -1,4 +1,5 @@
-//! Reads that wait for the state machine. One task takes them to its thread together, so no read depends on another caller.
+//! Reads that wait for the state machine. One task takes them to its thread together, so no read
+//! depends on another caller.
 //!
 //! Not here: how recent the state must be ([`crate::server::handle::reads`]).
 
@@ -26,7 +27,8 @@ struct Queue {
     reads: BTreeMap<u64, (Read, oneshot::Sender<Outcome>)>,
 }
 
-/// A place in the queue. Dropping it takes the read back, whose closure may hold a handle that keeps the member running.
+/// A place in the queue. Dropping it takes the read back, whose closure may hold a handle that
+/// keeps the member running.
 pub(in crate::server::handle) struct Ticket<'a> {
     queue: &'a ReadQueue,
     number: u64,
@@ -60,7 +62,8 @@ impl ReadQueue {
         drop(reads);
     }
 
-    /// One read that runs all those that wait now. Later ones may need a later state than it will see.
+    /// One read that runs all those that wait now. Later ones may need a later state than it will
+    /// see.
     pub fn all(&self) -> Read {
         let (queue, last) = (self.clone(), lock(&self.0).last);
         Box::new(move |machine| {
@@ -73,7 +76,11 @@ impl ReadQueue {
     }
 
     fn pop(&self, last: u64) -> Option<(Read, oneshot::Sender<Outcome>)> {
-        lock(&self.0).reads.first_entry().filter(|first| *first.key() <= last).map(|first| first.remove())
+        lock(&self.0)
+            .reads
+            .first_entry()
+            .filter(|first| *first.key() <= last)
+            .map(|first| first.remove())
     }
 }
 
@@ -96,7 +103,8 @@ mod tests {
         let copy = Arc::clone(&held);
         drop(queue.push(Box::new(move |_| Some(Box::new(copy)))));
         assert_eq!(Arc::strong_count(&held), 1);
-        let (mut panics, mut second) = (queue.push(Box::new(|_| panic!("planted"))), queue.push(fine()));
+        let (mut panics, mut second) =
+            (queue.push(Box::new(|_| panic!("planted"))), queue.push(fine()));
         let (trip, mut later) = (queue.all(), queue.push(fine()));
         trip(&());
         assert!(matches!(panics.outcome.try_recv(), Ok(Err(_))));

@@ -1,9 +1,10 @@
 //! The start of a handle: it opens the folder, finds the cluster, boots a server, and joins.
 //!
-//! A node's record is durable before its log begins, and its log before it asks to join. So a crash at any moment leaves either an
-//! empty folder, or a node that the next start continues.
+//! A node's record is durable before its log begins, and its log before it asks to join. So a crash
+//! at any moment leaves either an empty folder, or a node that the next start continues.
 //!
-//! Not here: the search for the cluster ([`super::bootstrap::discovery`]), the changes of a join ([`self::join`]).
+//! Not here: the search for the cluster ([`super::bootstrap::discovery`]), the changes of a join
+//! ([`self::join`]).
 
 pub(super) mod epoch;
 pub(super) mod join;
@@ -62,8 +63,9 @@ const HANDSHAKE_NS: u64 = 1_000_000_000;
 impl<M: Replicated> Builder<M> {
     /// Starts the member on the present tokio runtime.
     ///
-    /// A first start returns when the node is a member and has caught up. A restart returns when the node has read its folder; it
-    /// does not wait for a leader. The future may be dropped at any time.
+    /// A first start returns when the node is a member and has caught up. A restart returns when
+    /// the node has read its folder; it does not wait for a leader. The future may be dropped at
+    /// any time.
     ///
     /// # Errors
     /// See [`BuildError`].
@@ -71,22 +73,32 @@ impl<M: Replicated> Builder<M> {
         let Self { machine, tap, launcher: tapped, parts, mut settings, .. } = self;
         let launcher = tapped.unwrap_or(|machine, _| launcher(AnyMachine::new(machine), None));
         let (env, boot, file) = parts.open(&mut settings).await?;
-        start(env, boot, settings, file, Hooks::of::<M>(&machine), launcher(machine, tap)).await.map(Untyped::typed)
+        start(env, boot, settings, file, Hooks::of::<M>(&machine), launcher(machine, tap))
+            .await
+            .map(Untyped::typed)
     }
 
-    /// Like [`Self::start`], in another environment, such as a simulator's. Its disk and its network take the place of the folder,
-    /// the network and the stores of this builder. `boot` must be larger than at each earlier start on that disk.
+    /// Like [`Self::start`], in another environment, such as a simulator's. Its disk and its
+    /// network take the place of the folder, the network and the stores of this builder. `boot`
+    /// must be larger than at each earlier start on that disk.
     ///
     /// # Errors
     /// See [`BuildError`].
-    pub async fn start_in<E: Env>(self, env: E, boot: BootNumber) -> Result<Raft<M, E>, BuildError> {
+    pub async fn start_in<E: Env>(
+        self,
+        env: E,
+        boot: BootNumber,
+    ) -> Result<Raft<M, E>, BuildError> {
         let Self { machine, tap, settings, .. } = self;
         settings.check()?;
-        start(env, boot, settings, None, Hooks::of::<M>(&machine), launcher(machine, tap)).await.map(Untyped::typed)
+        start(env, boot, settings, None, Hooks::of::<M>(&machine), launcher(machine, tap))
+            .await
+            .map(Untyped::typed)
     }
 
-    /// Like [`Self::start_in`], but all state machines share one driver for each environment. That method cannot do so, because the
-    /// builder may hold a tap for its own type of state machine. This tap takes the place of that one.
+    /// Like [`Self::start_in`], but all state machines share one driver for each environment. That
+    /// method cannot do so, because the builder may hold a tap for its own type of state machine.
+    /// This tap takes the place of that one.
     #[doc(hidden)]
     pub async fn start_erased_in<E: Env>(
         self,
@@ -97,9 +109,12 @@ impl<M: Replicated> Builder<M> {
         let Self { machine, settings, wrappers, .. } = self;
         settings.check()?;
         let hooks = Hooks::of::<M>(&machine);
-        let machine = wrappers.into_iter().fold(AnyMachine::new(machine), |machine, wrap| wrap(machine));
+        let machine =
+            wrappers.into_iter().fold(AnyMachine::new(machine), |machine, wrap| wrap(machine));
         let file = env.peers_place().map(PeersFile::at).transpose().map_err(BuildError::Folder)?;
-        start(env, boot, settings, file, hooks, launcher(machine, Some(tap))).await.map(Untyped::typed)
+        start(env, boot, settings, file, hooks, launcher(machine, Some(tap)))
+            .await
+            .map(Untyped::typed)
     }
 }
 
@@ -117,16 +132,23 @@ impl Parts {
                 Place::Memory(disk) => (Native::in_memory(disk.clone()), disk.next_boot(), None),
                 Place::Folder(path) if path.as_os_str().is_empty() => {
                     return Err(BuildError::Settings(
-                        "folder: found an empty path, expected the folder of this member".to_owned(),
+                        "folder: found an empty path, expected the folder of this member"
+                            .to_owned(),
                     ));
                 }
                 Place::Folder(path) => {
                     check_finished(&path)?;
-                    let folder = Folder::open(&path).map_err(|error| BuildError::Folder(error.to_string()))?;
-                    let Folder { boot, files } =
-                        move_restored(folder, &mut log, &mut snapshots).await.map_err(BuildError::Folder)?;
+                    let folder = Folder::open(&path)
+                        .map_err(|error| BuildError::Folder(error.to_string()))?;
+                    let Folder { boot, files } = move_restored(folder, &mut log, &mut snapshots)
+                        .await
+                        .map_err(BuildError::Folder)?;
                     let path = std::path::absolute(&path).unwrap_or(path);
-                    (Native::new(files), boot, Some(PeersFile::open(&path).map_err(BuildError::Folder)?))
+                    (
+                        Native::new(files),
+                        boot,
+                        Some(PeersFile::open(&path).map_err(BuildError::Folder)?),
+                    )
                 }
             };
             if let Some(store) = log {
@@ -139,8 +161,11 @@ impl Parts {
             #[cfg(feature = "tls")]
             let network = match self.tls {
                 Some(tls) if tls.role() != crate::server::network::Role::Member => {
-                    let found =
-                        format!("tls: found a certificate of the {} {}, expected one of a member", tls.role(), tls.name());
+                    let found = format!(
+                        "tls: found a certificate of the {} {}, expected one of a member",
+                        tls.role(),
+                        tls.name()
+                    );
                     return Err(BuildError::Settings(found));
                 }
                 Some(tls) => {
@@ -156,15 +181,20 @@ impl Parts {
     }
 }
 
-/// Refuses the folder of an interrupted `squallctl restore` or `wal revive`. They write into a subfolder, and move the log up last.
+/// Refuses the folder of an interrupted `squallctl restore` or `wal revive`. They write into a
+/// subfolder, and move the log up last.
 fn check_finished(folder: &Path) -> Result<(), BuildError> {
-    let has_log = folder.join("log").read_dir().is_ok_and(|files| files.flatten().any(|file| file.file_name() != "lost+found"));
+    let has_log = folder
+        .join("log")
+        .read_dir()
+        .is_ok_and(|files| files.flatten().any(|file| file.file_name() != "lost+found"));
     if has_log || !folder.join("unfinished").is_dir() {
         return Ok(());
     }
     Err(BuildError::Contradiction(format!(
-        "{}: found the subfolder `unfinished` and no log, expected a whole folder; let `squallctl restore` or `squallctl wal revive` \
-         finish, or if it was interrupted, move this folder aside and run it again",
+        "{}: found the subfolder `unfinished` and no log, expected a whole folder; let `squallctl \
+         restore` or `squallctl wal revive` finish, or if it was interrupted, move this folder \
+         aside and run it again",
         folder.display()
     )))
 }
@@ -181,7 +211,8 @@ impl Settings {
             _ if found == self.machine => return None,
             Some(former) if found == former => return None,
             Some(former) => format!(
-                " or {former}; if this is the same type with a flattened field, add `#[serde(expecting = \"struct {found}\")]`"
+                " or {former}; if this is the same type with a flattened field, add \
+                 `#[serde(expecting = \"struct {found}\")]`"
             ),
             None => String::new(),
         };
@@ -190,10 +221,16 @@ impl Settings {
 
     /// Finds the mistakes that need no folder and no network.
     fn check(&self) -> Result<(), BuildError> {
-        let listen = self.listen.strip_suffix(":0").map_or_else(|| self.listen.clone(), |host| format!("{host}:1"));
-        let named = [("listen", &listen)].into_iter().chain(self.advertise.iter().map(|address| ("advertise", address)));
+        let listen = self
+            .listen
+            .strip_suffix(":0")
+            .map_or_else(|| self.listen.clone(), |host| format!("{host}:1"));
+        let named = [("listen", &listen)]
+            .into_iter()
+            .chain(self.advertise.iter().map(|address| ("advertise", address)));
         for (setting, address) in named.chain(self.list.iter().map(|address| ("join", address))) {
-            let is_nowhere = setting == "advertise" && address.parse().is_ok_and(|at: SocketAddr| at.ip().is_unspecified());
+            let is_nowhere = setting == "advertise"
+                && address.parse().is_ok_and(|at: SocketAddr| at.ip().is_unspecified());
             if !is_address(address) || address.contains('/') || is_nowhere {
                 let found = address.escape_debug();
                 return Err(BuildError::Settings(format!(
@@ -208,12 +245,17 @@ impl Settings {
             )));
         }
         if let Some(voters) = self.voters.filter(|voters| !(1..=MEMBERS_MAX).contains(voters)) {
-            return Err(BuildError::Settings(format!("voters: found {voters}, expected 1 to {MEMBERS_MAX}")));
+            return Err(BuildError::Settings(format!(
+                "voters: found {voters}, expected 1 to {MEMBERS_MAX}"
+            )));
         }
         if self.snapshot_interval.is_some_and(|interval| interval.is_zero()) {
-            return Err(BuildError::Settings("snapshot_interval: found 0, expected a time".to_owned()));
+            return Err(BuildError::Settings(
+                "snapshot_interval: found 0, expected a time".to_owned(),
+            ));
         }
-        let (config, limits) = self.for_engine(&Record::of_bootstrapper(ClusterId(1), NodeId(1), String::new()), false);
+        let (config, limits) = self
+            .for_engine(&Record::of_bootstrapper(ClusterId(1), NodeId(1), String::new()), false);
         Ok(limits.validate_with(&config)?)
     }
 
@@ -221,14 +263,21 @@ impl Settings {
         let mut config = Config::new(record.cluster, record.me.node, record.first.clone());
         (config.snapshots.entries, config.snapshots.bytes) = SNAPSHOT_AFTER;
         self.config.iter().for_each(|change| change(&mut config));
-        let config = Config { cluster: record.cluster, me: record.me, membership: record.first.clone(), initialize, ..config };
+        let config = Config {
+            cluster: record.cluster,
+            me: record.me,
+            membership: record.first.clone(),
+            initialize,
+            ..config
+        };
         let mut limits = Limits::for_config(&config);
         limits.handshake_ns = limits.handshake_ns.max(HANDSHAKE_NS);
         self.limits.iter().for_each(|change| change(&mut limits));
         (config, limits)
     }
 
-    /// Lets the guard of a `Machine` fit the settings to the volume. Returns the most bytes of the entries that trail a snapshot.
+    /// Lets the guard of a `Machine` fit the settings to the volume. Returns the most bytes of the
+    /// entries that trail a snapshot.
     async fn fit_to_volume<E: Env>(&mut self, env: &E, hooks: &Hooks<E>) -> Option<u64> {
         let space = hooks.space.clone().filter(|_| hooks.board.is_some())?;
         let disk = env.disk_usage().await?;
@@ -236,22 +285,31 @@ impl Settings {
         Some(disk.capacity() / TRAILING_PART)
     }
 
-    /// The address at which the others reach a node that listens at `bound`; `None` if that is all interfaces.
+    /// The address at which the others reach a node that listens at `bound`; `None` if that is all
+    /// interfaces.
     fn own_address(&self, bound: &str) -> Result<Option<String>, BuildError> {
         let host = bound.parse().ok().map(|at: SocketAddr| at.ip());
         if self.is_loopback_only && host.is_some_and(|host| !host.is_loopback()) {
             return Err(BuildError::Settings(format!(
-                "listen: found {}, where anybody could read, write and change the members; expected a loopback address, `tls`, \
-                 or `trust_the_network`",
+                "listen: found {}, where anybody could read, write and change the members; \
+                 expected a loopback address, `tls`, or `trust_the_network`",
                 self.listen
             )));
         }
         let named = if self.listen.ends_with(":0") { bound } else { &self.listen };
-        Ok(self.advertise.clone().or_else(|| host.is_none_or(|host| !host.is_unspecified()).then(|| named.to_owned())))
+        Ok(self
+            .advertise
+            .clone()
+            .or_else(|| host.is_none_or(|host| !host.is_unspecified()).then(|| named.to_owned())))
     }
 
-    /// The record of a folder that was used before, if it fits the settings. An adopted folder gets its record now.
-    async fn record_of<E: Env>(&self, env: &E, content: &mut Content) -> Result<Option<Record>, BuildError> {
+    /// The record of a folder that was used before, if it fits the settings. An adopted folder gets
+    /// its record now.
+    async fn record_of<E: Env>(
+        &self,
+        env: &E,
+        content: &mut Content,
+    ) -> Result<Option<Record>, BuildError> {
         let folder = record::path_of(env, "");
         let record = match (content.record.take(), &self.adopts) {
             (Some(record), _) => record,
@@ -271,16 +329,17 @@ impl Settings {
             }
             (None, None) => {
                 return Err(BuildError::Contradiction(format!(
-                    "{folder}: found a log without the file `member`, expected an empty folder or one of a handle; \
-                     `Builder::adopt` takes over the folder of a `Server`; after an interrupted restore, repeat it in a new folder"
+                    "{folder}: found a log without the file `member`, expected an empty folder or \
+                     one of a handle; `Builder::adopt` takes over the folder of a `Server`; after \
+                     an interrupted restore, repeat it in a new folder"
                 )));
             }
         };
         let found = match self.cluster {
             Some(cluster) if cluster != record.cluster => {
                 format!(
-                    "cluster {}, expected one of cluster {cluster}; a restored or revived cluster has a new id, which \
-                     `Builder::cluster` needs on all nodes",
+                    "cluster {}, expected one of cluster {cluster}; a restored or revived cluster \
+                     has a new id, which `Builder::cluster` needs on all nodes",
                     record.cluster
                 )
             }
@@ -301,19 +360,29 @@ async fn prepare<E: Env>(
     told: Introduction,
 ) -> Result<Outcome, BuildError> {
     let node = known.as_ref().map_or_else(|| draw_id(env), |record| record.me.node);
-    let (cluster, given) = (known.as_ref().map(|record| record.cluster), settings.own_address(&listener.address())?);
+    let (cluster, given) =
+        (known.as_ref().map(|record| record.cluster), settings.own_address(&listener.address())?);
     let yields = if known.is_some() { content.has_met_copy } else { !settings.bootstraps() };
-    let (config, limits) = settings.for_engine(&Record::of_bootstrapper(ClusterId(1), node, String::new()), false);
+    let (config, limits) =
+        settings.for_engine(&Record::of_bootstrapper(ClusterId(1), node, String::new()), false);
     let scale = Scale::of(&config.timing);
-    let told = Introduction { address: given.clone(), is_starting: true, yields, election_timeout_ns: scale.to_tell(), ..told };
-    let responder = Responder::new(Card { cluster, node, told, ..Card::default() }, settings.cluster);
+    let told = Introduction {
+        address: given.clone(),
+        is_starting: true,
+        yields,
+        election_timeout_ns: scale.to_tell(),
+        ..told
+    };
+    let responder =
+        Responder::new(Card { cluster, node, told, ..Card::default() }, settings.cluster);
     let known = known.map(|record| Known {
         has_peers: !record.peers.is_empty() || file.is_some_and(|file| file.addresses().len() > 1),
         is_new_cluster: record.is_bootstrapper() && !content.has_joined,
         has_met_copy: content.has_met_copy && !mutant!(CopyForgotten),
         record,
     });
-    let quiet_ns = if settings.may_be_expected { limits.redial_max_ns.saturating_mul(3) } else { 0 };
+    let quiet_ns =
+        if settings.may_be_expected { limits.redial_max_ns.saturating_mul(3) } else { 0 };
     let within_ns = join_within_ns(settings, scale.max(Scale(limits.redial_max_ns)));
     let search = Search {
         env,
@@ -324,8 +393,8 @@ async fn prepare<E: Env>(
         quiet_until: env.now().plus_ns(quiet_ns),
         no_bootstrap: file.filter(|file| !file.addresses().is_empty()).map(|file| {
             format!(
-                "found {} of a former member, but no log and no other member; mount the log's volume, or remove that file to \
-                 bootstrap a new, empty cluster",
+                "found {} of a former member, but no log and no other member; mount the log's \
+                 volume, or remove that file to bootstrap a new, empty cluster",
                 file.path().display()
             )
         }),
@@ -353,7 +422,11 @@ async fn prepare<E: Env>(
 }
 
 fn join_within_ns(settings: &Settings, scale: Scale) -> u64 {
-    nanos(settings.join_within.unwrap_or(if settings.role == Role::Added { Duration::MAX } else { scale.time(JOIN_WITHIN) }))
+    nanos(settings.join_within.unwrap_or(if settings.role == Role::Added {
+        Duration::MAX
+    } else {
+        scale.time(JOIN_WITHIN)
+    }))
 }
 
 #[inline(never)]
@@ -375,7 +448,8 @@ fn start<E: Env>(
             ..Introduction::default()
         };
         let Outcome { record, address, seen, voters } =
-            prepare(&env, &settings, &mut listener, (known, &content), file.as_ref(), told.clone()).await?;
+            prepare(&env, &settings, &mut listener, (known, &content), file.as_ref(), told.clone())
+                .await?;
         if content.is_adopted {
             record.write(&env).await?;
             record::note_joined(&env).await?;
@@ -383,8 +457,11 @@ fn start<E: Env>(
 
         let trailing_bytes = settings.fit_to_volume(&env, &hooks).await;
         let (raft, limits) = settings.for_engine(&record, !content.was_used);
-        let (id, hub, silence) =
-            (record.me.node, Arc::new(Hub::default()), Duration::from_nanos(raft.timing.election_timeout_max_ns));
+        let (id, hub, silence) = (
+            record.me.node,
+            Arc::new(Hub::default()),
+            Duration::from_nanos(raft.timing.election_timeout_max_ns),
+        );
         let profile = Profile {
             name: settings.name.clone(),
             machine: Some(record.machine.clone()),
@@ -405,9 +482,19 @@ fn start<E: Env>(
             board.use_name(&record.machine);
         }
         let (peers, scale) = (record.peers.clone(), Scale::of(&raft.timing));
-        let server = launcher(Launch { env: env.clone(), raft, boot, peers, limits, listener, profile, hub: Arc::clone(&hub) });
+        let server = launcher(Launch {
+            env: env.clone(),
+            raft,
+            boot,
+            peers,
+            limits,
+            listener,
+            profile,
+            hub: Arc::clone(&hub),
+        });
         let shared = server.node();
-        let options = Options { codec: limits.codec, ..Options::new(record.cluster, id, address.as_str()) };
+        let options =
+            Options { codec: limits.codec, ..Options::new(record.cluster, id, address.as_str()) };
         let inner = Arc::new(Inner {
             client: own_client(env.clone(), options, scale, Weak::clone(&shared)),
             last: Mutex::new((server.status(), server.stats())),
@@ -425,16 +512,24 @@ fn start<E: Env>(
             address,
             scale,
         });
-        if let Some(board) = inner.hooks.board.as_ref().filter(|_| record.machine != settings.machine) {
+        if let Some(board) =
+            inner.hooks.board.as_ref().filter(|_| record.machine != settings.machine)
+        {
             inner.client.name_tag().get_or_init(|| board.name_tag());
         }
         if !inner.has_joined() {
             record.peers.iter().for_each(|(node, address)| inner.client.know(*node, address));
         }
-        let edited = file.iter().flat_map(|file| file.addresses().clone()).filter(|_| content.was_used);
+        let edited =
+            file.iter().flat_map(|file| file.addresses().clone()).filter(|_| content.was_used);
         edited.for_each(|(node, address)| inner.learn_address(node, &address));
         let Settings { snapshot_interval, stops_when_removed, role, scrub_rate, .. } = settings;
-        let maintenance = Maintenance { list: settings.list.clone(), file, snapshot_interval, stops_when_removed };
+        let maintenance = Maintenance {
+            list: settings.list.clone(),
+            file,
+            snapshot_interval,
+            stops_when_removed,
+        };
         let (list, member) = (settings.list.clone(), Arc::clone(&inner));
         let maintenance = async move {
             tokio::join!(
@@ -447,16 +542,36 @@ fn start<E: Env>(
             );
         };
         let owner = Owner { maintenance: env.spawn(maintenance), inner: Arc::clone(&inner) };
-        let raft = Untyped { client: inner.client.clone(), inner, _owner: Some(Arc::new(Mutex::new(owner))) };
-        let join = Join { list: &settings.list, role, voters, within_ns: join_within_ns(&settings, scale), silence };
+        let raft = Untyped {
+            client: inner.client.clone(),
+            inner,
+            _owner: Some(Arc::new(Mutex::new(owner))),
+        };
+        let join = Join {
+            list: &settings.list,
+            role,
+            voters,
+            within_ns: join_within_ns(&settings, scale),
+            silence,
+        };
         take_part(&raft, &seen, join).await?;
-        tracing::info!(target: "squall", node = id.0, "serves cluster {} at {}", record.cluster, raft.inner.address);
+        tracing::info!(
+            target: "squall",
+            node = id.0,
+            "serves cluster {} at {}",
+            record.cluster,
+            raft.inner.address
+        );
         Ok(raft)
     })
 }
 
 /// Makes a node whose server has booted a working member.
-async fn take_part<E: Env>(raft: &Untyped<E>, seen: &[Sighting], join: Join<'_>) -> Result<(), BuildError> {
+async fn take_part<E: Env>(
+    raft: &Untyped<E>,
+    seen: &[Sighting],
+    join: Join<'_>,
+) -> Result<(), BuildError> {
     // This waits until the disk is read, and decodes the state.
     match raft.within(Duration::MAX).wait_for_state(Consistency::Local).await {
         Err(Failure::Halted(halted)) => return Err(BuildError::Halted(halted)),
@@ -468,7 +583,8 @@ async fn take_part<E: Env>(raft: &Untyped<E>, seen: &[Sighting], join: Join<'_>)
         drop(raft.shutdown().await);
         return Err(BuildError::Contradiction(objection));
     }
-    split_detection::members_among(&status, seen).for_each(|(node, address)| raft.inner.learn_address(node, address));
+    split_detection::members_among(&status, seen)
+        .for_each(|(node, address)| raft.inner.learn_address(node, address));
     survey::begin(Arc::clone(&raft.inner)).await;
     if !raft.inner.has_joined() {
         raft.begin_epoch(join.within_ns).await?;
@@ -481,8 +597,14 @@ async fn take_part<E: Env>(raft: &Untyped<E>, seen: &[Sighting], join: Join<'_>)
     Ok(())
 }
 
-/// A client that reaches its own member by a call. It must not keep the state machine from being dropped at a shutdown.
-fn own_client<E: Env>(env: E, options: Options, scale: Scale, shared: Weak<dyn AnyNode>) -> ClusterClient<E> {
+/// A client that reaches its own member by a call. It must not keep the state machine from being
+/// dropped at a shutdown.
+fn own_client<E: Env>(
+    env: E,
+    options: Options,
+    scale: Scale,
+    shared: Weak<dyn AnyNode>,
+) -> ClusterClient<E> {
     ClusterClient::within_member(
         env,
         options,

@@ -1,8 +1,9 @@
 //! Decides which members leave in the change that completes a join.
 //!
-//! A dead voter and one that is cut off look alike. So a silent voter leaves only in the change that gives its successor a vote, one
-//! for one, and the voters never become fewer. A wrong guess costs the silent member its place. A dead voter that stays would cost
-//! the cluster its quorum when the next machine is replaced.
+//! A dead voter and one that is cut off look alike. So a silent voter leaves only in the change
+//! that gives its successor a vote, one for one, and the voters never become fewer. A wrong guess
+//! costs the silent member its place. A dead voter that stays would cost the cluster its quorum
+//! when the next machine is replaced.
 //!
 //! Not here: the questions and the change itself ([`super::join`]).
 
@@ -45,10 +46,11 @@ pub(in crate::server::handle) enum Occupant {
 #[derive(Clone, Copy, Debug)]
 pub(in crate::server::handle) struct Joiner {
     pub gets_vote: bool,
-    /// True if the cluster has fewer voters than [the setting](crate::server::handle::Builder::voters) of this node.
+    /// True if the cluster has fewer voters than [the
+    /// setting](crate::server::handle::Builder::voters) of this node.
     pub is_growth: bool,
-    /// True if as many members answer at its list as the cluster has voters, and the list has no other address. The deployment then
-    /// expects no silent voter back.
+    /// True if as many members answer at its list as the cluster has voters, and the list has no
+    /// other address. The deployment then expects no silent voter back.
     pub has_full_list: bool,
     /// The longest election timeout.
     pub silence: Duration,
@@ -63,15 +65,24 @@ impl Joiner {
     /// The members that leave, or one that the join must wait for.
     pub fn succeeds(self, absent: &[Absent]) -> Result<Vec<NodeId>, Absent> {
         let is_former = |member: &&Absent| member.at_its_address == Occupant::Joiner;
-        if let Some(recent) = absent.iter().filter(is_former).find(|member| member.silent_for < self.silence) {
+        if let Some(recent) =
+            absent.iter().filter(is_former).find(|member| member.silent_for < self.silence)
+        {
             return Err(*recent);
         }
-        let (learners, voters): (Vec<_>, Vec<_>) = absent.iter().partition(|member| member.kind == Kind::Learner);
+        let (learners, voters): (Vec<_>, Vec<_>) =
+            absent.iter().partition(|member| member.kind == Kind::Learner);
         let voter = if self.gets_vote { self.predecessor(&voters)? } else { None };
         // Earlier machines may have failed to fill this place, and each has left a learner.
         let is_new_machine = voter.is_some_and(|voter| !is_former(&voter));
-        let leaves = |learner: &&Absent| is_former(learner) || is_new_machine && learner.is_gone_for(self.grace());
-        Ok(voter.into_iter().chain(learners.into_iter().filter(leaves)).map(|member| member.id).collect())
+        let leaves = |learner: &&Absent| {
+            is_former(learner) || is_new_machine && learner.is_gone_for(self.grace())
+        };
+        Ok(voter
+            .into_iter()
+            .chain(learners.into_iter().filter(leaves))
+            .map(|member| member.id)
+            .collect())
     }
 
     fn predecessor<'a>(self, voters: &[&'a Absent]) -> Result<Option<&'a Absent>, Absent> {
@@ -103,7 +114,12 @@ mod tests {
     use super::*;
     use crate::status::Kind::{Learner, Voter, Witness};
 
-    const VOTER: Joiner = Joiner { gets_vote: true, is_growth: false, has_full_list: false, silence: Duration::from_secs(1) };
+    const VOTER: Joiner = Joiner {
+        gets_vote: true,
+        is_growth: false,
+        has_full_list: false,
+        silence: Duration::from_secs(1),
+    };
     const HERE: Occupant = Occupant::Joiner;
 
     /// Each member's id is its position. Its silence is in seconds.
@@ -121,36 +137,60 @@ mod tests {
     #[test]
     fn a_silent_voter_has_time_for_a_restart_unless_the_list_is_full_without_it() {
         assert_eq!(leaving(VOTER, &[]), Ok(vec![]));
-        assert_eq!([0, 11, 12].map(|span| leaving(VOTER, &[(Voter, span, Neither)])), [Err(0), Err(0), Ok(vec![0])]);
+        assert_eq!(
+            [0, 11, 12].map(|span| leaving(VOTER, &[(Voter, span, Neither)])),
+            [Err(0), Err(0), Ok(vec![0])]
+        );
         let listed = Joiner { has_full_list: true, ..VOTER };
-        assert_eq!([1, 2].map(|span| leaving(listed, &[(Voter, span, Neither)])), [Err(0), Ok(vec![0])]);
+        assert_eq!(
+            [1, 2].map(|span| leaving(listed, &[(Voter, span, Neither)])),
+            [Err(0), Ok(vec![0])]
+        );
     }
 
     #[test]
     fn a_voter_that_answers_at_its_address_stays() {
-        assert_eq!([11, 99].map(|span| leaving(VOTER, &[(Voter, span, Itself)])), [Err(0), Ok(vec![])]);
+        assert_eq!(
+            [11, 99].map(|span| leaving(VOTER, &[(Voter, span, Itself)])),
+            [Err(0), Ok(vec![])]
+        );
     }
 
     #[test]
     fn growth_replaces_only_the_former_member_of_its_address() {
         let grows = Joiner { is_growth: true, ..VOTER };
-        assert_eq!(leaving(grows, &[(Voter, 99, Neither), (Voter, 0, Neither), (Learner, 99, Neither)]), Ok(vec![]));
+        assert_eq!(
+            leaving(grows, &[(Voter, 99, Neither), (Voter, 0, Neither), (Learner, 99, Neither)]),
+            Ok(vec![])
+        );
         assert_eq!(leaving(grows, &[(Voter, 99, Neither), (Voter, 1, HERE)]), Ok(vec![1]));
     }
 
     #[test]
     fn one_vote_replaces_one_voter() {
-        assert_eq!(leaving(VOTER, &[(Voter, 20, Neither), (Voter, 30, Neither), (Witness, 40, Neither)]), Ok(vec![1]));
-        assert_eq!(leaving(VOTER, &[(Voter, 99, Neither), (Voter, 1, HERE), (Voter, 1, HERE)]), Ok(vec![1]));
+        assert_eq!(
+            leaving(VOTER, &[(Voter, 20, Neither), (Voter, 30, Neither), (Witness, 40, Neither)]),
+            Ok(vec![1])
+        );
+        assert_eq!(
+            leaving(VOTER, &[(Voter, 99, Neither), (Voter, 1, HERE), (Voter, 1, HERE)]),
+            Ok(vec![1])
+        );
         assert_eq!(leaving(VOTER, &[(Voter, 99, Neither), (Voter, 0, HERE)]), Err(1));
         let learner = Joiner { gets_vote: false, ..VOTER };
-        assert_eq!(leaving(learner, &[(Voter, 99, HERE), (Voter, 0, Neither), (Learner, 1, HERE)]), Ok(vec![2]));
+        assert_eq!(
+            leaving(learner, &[(Voter, 99, HERE), (Voter, 0, Neither), (Learner, 1, HERE)]),
+            Ok(vec![2])
+        );
     }
 
     #[test]
     fn dead_learners_leave_only_when_a_new_machine_replaces_a_voter() {
         assert_eq!(leaving(VOTER, &[(Learner, 99, Neither)]), Ok(vec![]));
         assert_eq!(leaving(VOTER, &[(Learner, 99, Neither), (Voter, 99, HERE)]), Ok(vec![1]));
-        assert_eq!(leaving(VOTER, &[(Voter, 99, Neither), (Learner, 12, Neither), (Learner, 11, Neither)]), Ok(vec![0, 1]));
+        assert_eq!(
+            leaving(VOTER, &[(Voter, 99, Neither), (Learner, 12, Neither), (Learner, 11, Neither)]),
+            Ok(vec![0, 1])
+        );
     }
 }

@@ -35,7 +35,8 @@ pub trait Surveyed {
     /// Lets the next view have the state even during an upgrade.
     fn prepare_export(&self);
 
-    /// Offers the board a sample, if the state is still that of the entry `at`. The state includes no entry after `applied`.
+    /// Offers the board a sample, if the state is still that of the entry `at`. The state includes
+    /// no entry after `applied`.
     fn sample(&self, at: LogIndex, applied: LogIndex);
 }
 
@@ -46,11 +47,13 @@ type Downcast = fn(&dyn Any) -> Option<&dyn Surveyed>;
 pub struct Board {
     /// The level that this member reads.
     pub(super) own: Level,
-    /// The name by which the cluster knows the state machine. A member with an older type would halt at another one.
+    /// The name by which the cluster knows the state machine. A member with an older type would
+    /// halt at another one.
     name_tag: AtomicU32,
     level_of: fn(&[u8]) -> Option<Level>,
     to_first_format: fn(&mut Bytes),
-    /// The highest level of any command or snapshot that this member has. Every member needs it, so it is always allowed.
+    /// The highest level of any command or snapshot that this member has. Every member needs it, so
+    /// it is always allowed.
     used: (AtomicU32, AtomicBool),
     /// The entry at which a sample is wanted, or 0.
     sample_due: AtomicU64,
@@ -64,7 +67,8 @@ pub struct Board {
     pub(super) clock: OnceLock<Box<dyn Fn() -> LocalTime + Send + Sync>>,
 }
 
-/// A server is unwind safe, so its gate must be. Only the clock lacks the trait, and that is only read.
+/// A server is unwind safe, so its gate must be. Only the clock lacks the trait, and that is only
+/// read.
 impl RefUnwindSafe for Board {}
 
 #[derive(Default)]
@@ -142,12 +146,22 @@ impl Board {
         }
     }
 
-    /// Returns whether a snapshot may be written, given its format or the reason why it has none. Keeps the reason of a refusal.
-    pub(in crate::server::handle) fn allow_snapshot(&self, format: Result<Format, &String>) -> bool {
+    /// Returns whether a snapshot may be written, given its format or the reason why it has none.
+    /// Keeps the reason of a refusal.
+    pub(in crate::server::handle) fn allow_snapshot(
+        &self,
+        format: Result<Format, &String>,
+    ) -> bool {
         let refusal = match format {
-            Ok(format) if self.allows(Level { format, ..self.own }) || mutant!(NewSnapshotsTooEarly) => None,
+            Ok(format)
+                if self.allows(Level { format, ..self.own }) || mutant!(NewSnapshotsTooEarly) =>
+            {
+                None
+            }
             Ok(_) => Some(WAITING.to_owned()),
-            Err(why) => Some(format!("the state cannot be encoded and decoded again ({why}); correct its type")),
+            Err(why) => Some(format!(
+                "the state cannot be encoded and decoded again ({why}); correct its type"
+            )),
         };
         let facts = &mut *lock(&self.facts);
         facts.snapshot_refusal = refusal;
@@ -185,7 +199,8 @@ impl Board {
         Some(LogIndex(self.sample_due.load(Relaxed))).filter(|due| due.0 > 0)
     }
 
-    /// Takes a sample, if it is still wanted. It changes nothing, so its panic must not halt the member.
+    /// Takes a sample, if it is still wanted. It changes nothing, so its panic must not halt the
+    /// member.
     pub(in crate::server::handle) fn offer_sample(&self, at: LogIndex, take: &dyn Fn() -> Sample) {
         if self.sample_due.compare_exchange(at.0, 0, Relaxed, Relaxed).is_ok()
             && let Some((Ok(sample), took_ns)) = self.timed(|| catch_unwind(AssertUnwindSafe(take)))
@@ -194,7 +209,8 @@ impl Board {
         }
     }
 
-    /// Does some work, and returns its duration, too. Without a handle there is no clock, and the work is left out.
+    /// Does some work, and returns its duration, too. Without a handle there is no clock, and the
+    /// work is left out.
     pub(in crate::server::handle) fn timed<T>(&self, work: impl FnOnce() -> T) -> Option<(T, u64)> {
         let now = self.clock.get()?;
         let began = now();
@@ -209,7 +225,9 @@ impl Gate for Board {
 
     fn for_command(&self, command: &[u8]) -> Passage {
         let has_name = command.starts_with(&self.name_tag());
-        let Some(needed) = (self.level_of)(command).filter(|_| has_name) else { return Passage::Unreadable };
+        let Some(needed) = (self.level_of)(command).filter(|_| has_name) else {
+            return Passage::Unreadable;
+        };
         if self.used().covers(needed) || mutant!(NewCommandsTooEarly) {
             return Passage::Open;
         }
@@ -237,7 +255,11 @@ impl Gate for Board {
     }
 
     fn prepare_export(&self, machine: &dyn Any) -> bool {
-        self.surveyed.get().and_then(|surveyed| surveyed(machine)).inspect(|typed| typed.prepare_export()).is_some()
+        self.surveyed
+            .get()
+            .and_then(|surveyed| surveyed(machine))
+            .inspect(|typed| typed.prepare_export())
+            .is_some()
     }
 
     fn compares_states(&self) -> bool {
@@ -269,8 +291,16 @@ impl Gate for Board {
         let level = self.level();
         let Facts { compare_at, sample, ref differing, .. } = *lock(&self.facts);
         (status.version, status.cluster_version) = (Some(self.own.version), Some(level.version));
-        status.gossip = Gossip { writes_second_format: level.format == Format::Second, compare_at, sample, ..status.gossip };
-        status.members.iter_mut().for_each(|member| member.differs_at = differing.get(&member.id).copied());
+        status.gossip = Gossip {
+            writes_second_format: level.format == Format::Second,
+            compare_at,
+            sample,
+            ..status.gossip
+        };
+        status
+            .members
+            .iter_mut()
+            .for_each(|member| member.differs_at = differing.get(&member.id).copied());
         if self.is_encoding.load(Relaxed) {
             status.snapshot_bytes_done.get_or_insert(0);
         }

@@ -1,9 +1,11 @@
 //! Members ask each other twice a second what they can read, and what their states are.
 //!
-//! The questions are requests for a status, so the log and the messages of consensus know nothing of them. A state machine of
-//! bytes has no survey: it has no versions, and the node compares its digests.
+//! The questions are requests for a status, so the log and the messages of consensus know nothing
+//! of them. A state machine of bytes has no survey: it has no versions, and the node compares its
+//! digests.
 //!
-//! Read next: `peers` asks, `levels` and `states` decide, and `board` shows the results to the state machine and the driver.
+//! Read next: `peers` asks, `levels` and `states` decide, and `board` shows the results to the
+//! state machine and the driver.
 
 mod board;
 mod levels;
@@ -44,7 +46,8 @@ const REST: u64 = 100;
 const RETRY_REST: u64 = 10;
 const RETRY_NS: u64 = 5_000_000_000;
 
-/// The file and the offset of the agreed level. A member must know it after a restart, also while another member is down.
+/// The file and the offset of the agreed level. A member must know it after a restart, also while
+/// another member is down.
 const PLACE: (&str, u64) = (super::record::JOINED, 4);
 
 /// The gate of a member. It lets only the first level pass until the survey knows better.
@@ -61,7 +64,10 @@ pub(super) fn gate<E: Env>(hooks: &Hooks<E>, env: E) -> Arc<dyn Gate> {
 pub(super) async fn begin<E: Env>(inner: Arc<Inner<E>>) {
     let (Ok(_), Some(board)) = (inner.running(), inner.hooks.board.clone()) else { return };
     let env = inner.env.clone();
-    let stored = match env.disk(DiskOp::Read { file: PLACE.0.into(), offset: PLACE.1, len: Level::BYTES }).await {
+    let stored = match env
+        .disk(DiskOp::Read { file: PLACE.0.into(), offset: PLACE.1, len: Level::BYTES })
+        .await
+    {
         Ok(DiskReply::Bytes(bytes)) => Level::decode(&bytes),
         _ => None,
     };
@@ -99,16 +105,20 @@ impl<E: Env> Survey<E> {
         loop {
             let doubts = lock(&board.facts).doubts;
             let own = inner.status();
-            let (heard, mut told) = peers.ask(&inner.env, &own, board.used().version, inner.scale).await;
-            // A member that catches up goes through the members of the past. One that has joined and is alone has all entries.
-            let has_all = leader(&own, &heard)
-                .map_or(inner.has_joined() && told.is_empty() && own.member(own.id).is_some(), |leader| {
-                    leader.members.iter().all(|member| own.member(member.id).is_some())
-                });
-            for lost in
-                leader(&own, &heard).into_iter().flat_map(|leader| lost_learners(leader, &heard, long_silence(inner.scale)))
+            let (heard, mut told) =
+                peers.ask(&inner.env, &own, board.used().version, inner.scale).await;
+            // A member that catches up goes through the members of the past. One that has joined
+            // and is alone has all entries.
+            let has_all = leader(&own, &heard).map_or(
+                inner.has_joined() && told.is_empty() && own.member(own.id).is_some(),
+                |leader| leader.members.iter().all(|member| own.member(member.id).is_some()),
+            );
+            for lost in leader(&own, &heard)
+                .into_iter()
+                .flat_map(|leader| lost_learners(leader, &heard, long_silence(inner.scale)))
             {
-                // The next leader counts the silence anew, and the learner's last version must not lower the level then.
+                // The next leader counts the silence anew, and the learner's last version must not
+                // lower the level then.
                 peers.forget_level(lost);
                 told.retain(|other| other.id != lost);
             }
@@ -118,13 +128,23 @@ impl<E: Env> Survey<E> {
                 (facts.agreed, facts.doubts) = (Some(level), facts.doubts - doubts);
                 Level::new(board.own.version, facts.wants_second_format)
             };
-            let problem = obstacles(wanted, &told, &inner.address).filter(|_| !board.level().covers(wanted)).map(|obstacles| {
-                format!("an upgrade is not finished, so newer commands are refused and newer snapshots wait: {obstacles}")
-            });
+            let problem = obstacles(wanted, &told, &inner.address)
+                .filter(|_| !board.level().covers(wanted))
+                .map(|obstacles| {
+                    format!(
+                        "an upgrade is not finished, so newer commands are refused and newer \
+                         snapshots wait: {obstacles}"
+                    )
+                });
             self.note(ProblemKind::Upgrade, problem.filter(|_| !mutant!(UpgradeUnreported)));
             *lock(&self.heard) = heard;
             inner.pause(HURRIED_NS).await;
-            crate::server::env::tasks::within(&inner.env, ROUND_NS - HURRIED_NS, board.hurry.notified()).await;
+            crate::server::env::tasks::within(
+                &inner.env,
+                ROUND_NS - HURRIED_NS,
+                board.hurry.notified(),
+            )
+            .await;
         }
     }
 
@@ -133,26 +153,37 @@ impl<E: Env> Survey<E> {
         loop {
             let level = self.board.level();
             if stored != Some(level) && self.inner.has_joined() {
-                let write = DiskOp::WriteSync { file: PLACE.0.into(), offset: PLACE.1, bytes: level.encode().into() };
+                let write = DiskOp::WriteSync {
+                    file: PLACE.0.into(),
+                    offset: PLACE.1,
+                    bytes: level.encode().into(),
+                };
                 stored = self.inner.env.disk(write).await.ok().map(|_| level);
             }
-            self.inner.pause(if stored == Some(self.board.own) { ROUND_NS } else { HURRIED_NS }).await;
+            self.inner
+                .pause(if stored == Some(self.board.own) { ROUND_NS } else { HURRIED_NS })
+                .await;
         }
     }
 
     async fn compare_states(&self) {
         let Self { inner, board, .. } = self;
-        let (mut planner, mut findings, mut ordered) = (Planner::default(), Findings::default(), None);
+        let (mut planner, mut findings, mut ordered) =
+            (Planner::default(), Findings::default(), None);
         loop {
             inner.pause(ROUND_NS).await;
             self.finish_sample().await;
             let (mut own, heard) = (inner.status(), lock(&self.heard).clone());
             let has_rested = inner.env.now() >= lock(&board.facts).rests_until;
             // A member that is alone has nobody to compare with.
-            own.gossip.compare_at = planner.next(own.applied_index, has_rested).filter(|_| own.is_leader() && !heard.is_empty());
+            own.gossip.compare_at = planner
+                .next(own.applied_index, has_rested)
+                .filter(|_| own.is_leader() && !heard.is_empty());
             lock(&board.facts).compare_at = own.gossip.compare_at;
             let at = leader(&own, &heard).and_then(|leader| leader.gossip.compare_at);
-            at.filter(|at| ordered.replace(*at) != Some(*at)).into_iter().for_each(|at| board.order_sample(at));
+            at.filter(|at| ordered.replace(*at) != Some(*at))
+                .into_iter()
+                .for_each(|at| board.order_sample(at));
             findings.compare(&own, &heard);
             self.publish(&findings);
             if let Some(at) = board.sample_due().filter(|at| *at <= own.applied_index) {
@@ -165,8 +196,11 @@ impl<E: Env> Survey<E> {
     /// Takes the sample of an idle member. A busy one takes it before its next command.
     async fn sample_now(&self, at: LogIndex) {
         let Ok(shared) = self.inner.running() else { return };
-        let (_turn, applied, surveyed) = (shared.turns().acquire().await, shared.applied(), self.inner.hooks.surveyed);
-        let sample: Read = Box::new(move |machine| surveyed(machine).map(|typed| typed.sample(at, applied.index())).and(None));
+        let (_turn, applied, surveyed) =
+            (shared.turns().acquire().await, shared.applied(), self.inner.hooks.surveyed);
+        let sample: Read = Box::new(move |machine| {
+            surveyed(machine).map(|typed| typed.sample(at, applied.index())).and(None)
+        });
         if let Ok(lent) = shared.read_in_background(sample) {
             drop(lent.await);
         }
@@ -179,20 +213,27 @@ impl<E: Env> Survey<E> {
             let (began, fingerprint) = (env.now(), catch_unwind(AssertUnwindSafe(sample)));
             let took_ns = took_ns.saturating_add(env.now().0.saturating_sub(began.0));
             // A state without a fingerprint has no snapshots either, and the status shows that.
-            _ = tell.send((fingerprint.ok().and_then(Result::ok), env.now().plus_ns(took_ns.saturating_mul(REST))));
+            _ = tell.send((
+                fingerprint.ok().and_then(Result::ok),
+                env.now().plus_ns(took_ns.saturating_mul(REST)),
+            ));
         });
         if let Ok((fingerprint, rests_until)) = finished.await {
             let facts = &mut *lock(&self.board.facts);
-            (facts.sample, facts.rests_until) = (fingerprint.map(|fingerprint| (at, fingerprint)), rests_until);
+            (facts.sample, facts.rests_until) =
+                (fingerprint.map(|fingerprint| (at, fingerprint)), rests_until);
         }
     }
 
     /// Shows the findings in the status, and tells observers of each new one.
     fn publish(&self, findings: &Findings) {
         let Ok(shared) = self.inner.running() else { return };
-        let before = std::mem::replace(&mut lock(&self.board.facts).differing, findings.differing());
+        let before =
+            std::mem::replace(&mut lock(&self.board.facts).differing, findings.differing());
         shared.note_problem(ProblemKind::Diverged, findings.problem());
-        for (member, index) in findings.differing().into_iter().filter(|(member, _)| !before.contains_key(member)) {
+        for (member, index) in
+            findings.differing().into_iter().filter(|(member, _)| !before.contains_key(member))
+        {
             shared.observe(Observation::ReplicasDiffer { member, index });
         }
     }
@@ -203,8 +244,12 @@ impl<E: Env> Survey<E> {
         loop {
             inner.pause(ROUND_NS).await;
             let status = inner.status();
-            let has_failed = status.problems.iter().any(|problem| problem.kind == ProblemKind::Snapshot);
-            if !has_failed || status.snapshot_bytes_done.is_some() || board.level().version < board.own.version {
+            let has_failed =
+                status.problems.iter().any(|problem| problem.kind == ProblemKind::Snapshot);
+            if !has_failed
+                || status.snapshot_bytes_done.is_some()
+                || board.level().version < board.own.version
+            {
                 continue;
             }
             let (began, Ok(shared)) = (inner.env.now(), inner.running()) else { return };
@@ -212,12 +257,26 @@ impl<E: Env> Survey<E> {
                 shared.note_problem(ProblemKind::Snapshot, None);
             }
             drop(shared);
-            inner.pause(inner.env.now().0.saturating_sub(began.0).saturating_mul(RETRY_REST).max(RETRY_NS)).await;
+            inner
+                .pause(
+                    inner
+                        .env
+                        .now()
+                        .0
+                        .saturating_sub(began.0)
+                        .saturating_mul(RETRY_REST)
+                        .max(RETRY_NS),
+                )
+                .await;
         }
     }
 }
 
 /// The status of the leader of the latest term, if it is among these.
 fn leader<'a>(own: &'a Status, heard: &'a [Status]) -> Option<&'a Status> {
-    heard.iter().chain([own]).max_by_key(|status| (status.term, status.is_leader())).filter(|status| status.is_leader())
+    heard
+        .iter()
+        .chain([own])
+        .max_by_key(|status| (status.term, status.is_leader()))
+        .filter(|status| status.is_leader())
 }

@@ -1,6 +1,7 @@
 //! Decides at which entry the members compare their states, and what their fingerprints mean.
 //!
-//! The leader names an entry a little ahead, and each member takes its sample when it gets there. Nothing is written to the log.
+//! The leader names an entry a little ahead, and each member takes its sample when it gets there.
+//! Nothing is written to the log.
 //! Not here: the fingerprint of a value (`handle/encoding`).
 
 use std::collections::{BTreeMap, VecDeque};
@@ -11,7 +12,8 @@ use crate::types::{LogIndex, NodeId};
 /// The rounds in which all members learn of an entry.
 const ROUNDS_AHEAD: usize = 3;
 
-/// The rounds for which a leader keeps an entry. The members reach it, take their samples, and tell them.
+/// The rounds for which a leader keeps an entry. The members reach it, take their samples, and tell
+/// them.
 const ROUNDS_KEPT: usize = ROUNDS_AHEAD + 4;
 
 /// A leader's choice of entries.
@@ -24,7 +26,8 @@ pub(super) struct Planner {
 }
 
 impl Planner {
-    /// The entry to compare after this round. `has_rested` is false while the last sample's cost is not made up for.
+    /// The entry to compare after this round. `has_rested` is false while the last sample's cost is
+    /// not made up for.
     pub fn next(&mut self, applied: LogIndex, has_rested: bool) -> Option<LogIndex> {
         self.applied.push_front(applied);
         let pace = applied.0.saturating_sub(self.applied.back()?.0);
@@ -33,7 +36,9 @@ impl Planner {
         // An entry that was chosen during a burst is out of reach afterwards.
         let is_kept = |at, age| age < if at > ahead { ROUNDS_AHEAD } else { ROUNDS_KEPT };
         match &mut self.chosen {
-            Some((at, age)) if !has_rested || is_kept(*at, *age) || *at == applied => *age = age.saturating_add(1),
+            Some((at, age)) if !has_rested || is_kept(*at, *age) || *at == applied => {
+                *age = age.saturating_add(1)
+            }
             chosen => *chosen = Some((ahead, 1)),
         }
         self.chosen.map(|(at, _)| at)
@@ -49,15 +54,22 @@ pub(super) struct Findings {
 }
 
 impl Findings {
-    /// Compares the samples of a round. A difference stays until that member agrees, starts again or leaves.
+    /// Compares the samples of a round. A difference stays until that member agrees, starts again
+    /// or leaves.
     pub fn compare(&mut self, own: &Status, others: &[Status]) {
-        let has_restarted = |id, start| others.iter().any(|other| other.id == id && other.start != start);
-        self.differing.retain(|id, (start, _)| own.member(*id).is_some() && !has_restarted(*id, *start));
+        let has_restarted =
+            |id, start| others.iter().any(|other| other.id == id && other.start != start);
+        self.differing
+            .retain(|id, (start, _)| own.member(*id).is_some() && !has_restarted(*id, *start));
         if let Some((at, ours)) = own.gossip.sample {
             let mut groups = BTreeMap::from([(ours, vec![own.id])]);
             let (before, mut is_whole) = (Vec::from_iter(self.differing.keys().copied()), true);
-            for other in others.iter().filter(|other| other.version == own.version && own.member(other.id).is_some()) {
-                let Some((_, theirs)) = other.gossip.sample.filter(|(index, _)| *index == at) else {
+            for other in others
+                .iter()
+                .filter(|other| other.version == own.version && own.member(other.id).is_some())
+            {
+                let Some((_, theirs)) = other.gossip.sample.filter(|(index, _)| *index == at)
+                else {
                     is_whole = false;
                     continue;
                 };
@@ -67,7 +79,8 @@ impl Findings {
             }
             // A sample that is late must not take the majority out of a text that is still true.
             if groups.len() > 1 && (is_whole || self.differing.keys().ne(&before)) {
-                let members = own.members.iter().filter(|member| member.kind != Kind::Witness).count();
+                let members =
+                    own.members.iter().filter(|member| member.kind != Kind::Witness).count();
                 self.problem = Some(describe(at, groups.into_values().collect(), members));
             }
         }
@@ -94,7 +107,10 @@ fn describe(at: LogIndex, mut groups: Vec<Vec<NodeId>>, members: usize) -> Strin
     } else {
         format!("the states of {odd} are not the same, and no majority agrees")
     };
-    format!("replicas differ at entry {at}: {found}; `apply` must be deterministic, and keep the effects of older versions")
+    format!(
+        "replicas differ at entry {at}: {found}; `apply` must be deterministic, and keep the \
+         effects of older versions"
+    )
 }
 
 #[cfg(test)]
@@ -104,7 +120,8 @@ mod tests {
     use crate::status::{Gossip, Member};
 
     fn status(id: u64, at: u64, fingerprint: u64) -> Status {
-        let members = Member::all_of(&Configuration::of_voters([1, 2, 3].map(NodeId)).expect("three voters"));
+        let members =
+            Member::all_of(&Configuration::of_voters([1, 2, 3].map(NodeId)).expect("three voters"));
         let gossip = Gossip { sample: Some((LogIndex(at), fingerprint)), ..Gossip::default() };
         Status { id: NodeId(id), members, gossip, ..Status::default() }
     }
@@ -112,24 +129,32 @@ mod tests {
     #[test]
     fn the_entry_is_ahead_of_a_busy_cluster_and_at_the_end_of_an_idle_one() {
         let mut planner = Planner::default();
-        let mut chosen = Vec::from_iter((1..40).filter_map(|round| planner.next(LogIndex(10 * round.min(20)), true)));
+        let mut chosen = Vec::from_iter(
+            (1..40).filter_map(|round| planner.next(LogIndex(10 * round.min(20)), true)),
+        );
         chosen.dedup();
         assert_eq!(chosen, [10, 110, 180, 210, 200].map(LogIndex));
-        assert!((201..260).all(|applied| planner.next(LogIndex(applied), false) == Some(LogIndex(200))));
+        assert!(
+            (201..260).all(|applied| planner.next(LogIndex(applied), false) == Some(LogIndex(200)))
+        );
         assert_eq!(planner.next(LogIndex(260), true), Some(LogIndex(263)));
     }
 
     #[test]
     fn an_entry_that_a_burst_has_put_out_of_reach_is_given_up_early() {
         let mut planner = Planner::default();
-        let chosen = [0, 0, 0, 0, 0, 0, 0, 60, 60, 60, 60].map(|applied| planner.next(LogIndex(applied), true));
+        let chosen = [0, 0, 0, 0, 0, 0, 0, 60, 60, 60, 60]
+            .map(|applied| planner.next(LogIndex(applied), true));
         assert_eq!(chosen[7..], [120, 120, 120, 60].map(|at| Some(LogIndex(at))));
     }
 
     #[test]
     fn only_samples_of_one_entry_and_one_version_are_compared() {
         let mut findings = Findings::default();
-        findings.compare(&status(1, 5, 7), &[status(2, 6, 8), Status { version: Some(2), ..status(3, 5, 8) }]);
+        findings.compare(
+            &status(1, 5, 7),
+            &[status(2, 6, 8), Status { version: Some(2), ..status(3, 5, 8) }],
+        );
         assert_eq!(findings.problem(), None);
     }
 
@@ -140,10 +165,16 @@ mod tests {
             findings.compare(&status(1, at, 7), others);
             findings.problem().unwrap_or_default()
         };
-        assert!(problem(5, &[status(2, 5, 8)]).contains("node 1 and node 2 are not the same, and no majority"));
+        assert!(
+            problem(5, &[status(2, 5, 8)])
+                .contains("node 1 and node 2 are not the same, and no majority")
+        );
         assert!(problem(5, &[status(2, 5, 8), status(3, 5, 8)]).contains("of node 1 differs"));
         assert!(problem(6, &[status(2, 6, 8), status(3, 6, 7)]).contains("of node 2 differs"));
-        assert!(problem(7, &[status(2, 7, 8), status(3, 6, 7)]).contains("of node 2 differs"), "one sample is late");
+        assert!(
+            problem(7, &[status(2, 7, 8), status(3, 6, 7)]).contains("of node 2 differs"),
+            "one sample is late"
+        );
         assert!(problem(8, &[status(3, 8, 7)]).contains("of node 2 differs"), "it is silent");
         assert_eq!(problem(9, &[status(2, 9, 7)]), "");
     }

@@ -1,6 +1,7 @@
 //! Sends typed commands and queries under the name by which the cluster knows their state machine.
 //!
-//! A client outside of the members learns of a [former name](super::type_name) by one refusal, which has no effect.
+//! A client outside of the members learns of a [former name](super::type_name) by one refusal,
+//! which has no effect.
 
 use std::time::Duration;
 
@@ -27,7 +28,12 @@ type Answered = Result<(LogIndex, Bytes), Failure>;
 impl<E: Env> ClusterClient<E> {
     /// Makes a call of a state machine that has a former name.
     #[inline(never)]
-    pub(in super::super) fn call_by_either_name(&self, call: Call, bytes: Bytes, former: &str) -> Boxed<'_, Answered> {
+    pub(in super::super) fn call_by_either_name(
+        &self,
+        call: Call,
+        bytes: Bytes,
+        former: &str,
+    ) -> Boxed<'_, Answered> {
         let (tag, until) = (tag_of(former), self.deadline());
         Box::pin(async move {
             if self.name_tag().get() != Some(&tag) {
@@ -37,7 +43,8 @@ impl<E: Env> ClusterClient<E> {
                 }
             }
 
-            let in_time = self.within(Duration::from_nanos(until.0.saturating_sub(self.env().now().0)));
+            let in_time =
+                self.within(Duration::from_nanos(until.0.saturating_sub(self.env().now().0)));
             let answered = in_time.call_once(call, retagged(&bytes, tag)).await;
             if answered.is_ok() && !may_be_misnamed(&answered) {
                 self.name_tag().get_or_init(|| tag);

@@ -16,7 +16,9 @@ use super::type_name::{former_name_of, name_of};
 use crate::checksum::crc32c;
 use crate::server::handle::Machine;
 use crate::server::handle::encoding::skipped::skipped_field;
-use crate::server::handle::encoding::{Format, decode, decode_strictly, encode, encode_as, encoded_len};
+use crate::server::handle::encoding::{
+    Format, decode, decode_strictly, encode, encode_as, encoded_len,
+};
 use crate::server::handle::survey::Level;
 
 /// The beginning of a command or a snapshot.
@@ -41,9 +43,12 @@ pub fn refuses_name(answer: &[u8]) -> bool {
     answer.starts_with(b"\x01found a command of another state machine")
 }
 
-/// The version of a command or snapshot, and its other bytes. `None` if it belongs to another state machine.
+/// The version of a command or snapshot, and its other bytes. `None` if it belongs to another state
+/// machine.
 pub(super) fn split_version<M: Machine>(bytes: &[u8]) -> Option<(u32, &[u8])> {
-    let rest = bytes.strip_prefix(&tag_of(name_of::<M>())).or_else(|| bytes.strip_prefix(&tag_of(&former_name_of::<M>()?)))?;
+    let rest = bytes
+        .strip_prefix(&tag_of(name_of::<M>()))
+        .or_else(|| bytes.strip_prefix(&tag_of(&former_name_of::<M>()?)))?;
     rest.split_first_chunk().map(|(version, rest)| (u32::from_le_bytes(*version), rest))
 }
 
@@ -52,9 +57,11 @@ pub(super) fn open<'a, M: Machine>(bytes: &'a [u8], what: &str) -> Result<(u32, 
     let name = name_of::<M>;
     match split_version::<M>(bytes) {
         None => Err(format!("found a {what} of another state machine, expected one of {}", name())),
-        Some((version, _)) if version > M::VERSION => {
-            Err(format!("found a {what} of version {version} of {}, expected at most {}", name(), M::VERSION))
-        }
+        Some((version, _)) if version > M::VERSION => Err(format!(
+            "found a {what} of version {version} of {}, expected at most {}",
+            name(),
+            M::VERSION
+        )),
         Some(opened) => Ok(opened),
     }
 }
@@ -70,12 +77,21 @@ pub(super) struct Decoded<M: Machine> {
 
 pub(super) fn read_command<M: Machine>(bytes: &[u8]) -> Result<Decoded<M>, String> {
     let (version, value) = open::<M>(bytes, "command")?;
-    let unreadable = |why: &str| format!("found a command that version {} of {} cannot read ({why})", M::VERSION, name_of::<M>());
-    let (command, format) = (decode_strictly(value).map_err(|why| unreadable(&why))?, Format::of(value));
+    let unreadable = |why: &str| {
+        format!(
+            "found a command that version {} of {} cannot read ({why})",
+            M::VERSION,
+            name_of::<M>()
+        )
+    };
+    let (command, format) =
+        (decode_strictly(value).map_err(|why| unreadable(&why))?, Format::of(value));
 
-    // Serde skips fields that it does not know, so members with different fields and one version would part in silence.
-    // A shorter encoding is only a suspicion: an alias or a local time has one, too.
-    let shrinks = version == M::VERSION && encoded_len(format, &command).is_ok_and(|again| again < value.len());
+    // Serde skips fields that it does not know, so members with different fields and one version
+    // would part in silence. A shorter encoding is only a suspicion: an alias or a local time has
+    // one, too.
+    let shrinks = version == M::VERSION
+        && encoded_len(format, &command).is_ok_and(|again| again < value.len());
     if shrinks && let Some(field) = skipped_field(value, &command) {
         return Err(unreadable(&unknown_field(&field)));
     }
@@ -85,18 +101,26 @@ pub(super) fn read_command<M: Machine>(bytes: &[u8]) -> Result<Decoded<M>, Strin
 fn unknown_field(name: &str) -> String {
     // The name comes from outside, and may be as long as a command.
     let name = String::from_iter(name.chars().take(64));
-    format!("it has the unknown field {name:?}; a release that adds or removes a field needs a higher `VERSION`")
+    format!(
+        "it has the unknown field {name:?}; a release that adds or removes a field needs a higher \
+         `VERSION`"
+    )
 }
 
-/// Returns the level of a command that a leader may append. Members up to 0.1.3 halt at each one that shrinks.
+/// Returns the level of a command that a leader may append. Members up to 0.1.3 halt at each one
+/// that shrinks.
 pub(super) fn admit_command<M: Machine>(bytes: &[u8]) -> Result<Level, String> {
-    const SHRINKS: &str = "found a command that gets shorter when it is decoded and encoded again, expected the same length; \
-                           a filled field with `skip_deserializing` does that";
-    read_command::<M>(bytes).and_then(|decoded| if decoded.shrinks { Err(SHRINKS.to_owned()) } else { Ok(decoded.level) })
+    const SHRINKS: &str = "found a command that gets shorter when it is decoded and encoded again, \
+                           expected the same length; a filled field with `skip_deserializing` does \
+                           that";
+    read_command::<M>(bytes).and_then(|decoded| {
+        if decoded.shrinks { Err(SHRINKS.to_owned()) } else { Ok(decoded.level) }
+    })
 }
 
 pub(super) fn answer<M: Machine>(value: &M::Answer) -> Bytes {
-    encode(value, vec![0]).map_or_else(|why| no_answer(&format!("its answer cannot be encoded: {why}")), Bytes::from)
+    encode(value, vec![0])
+        .map_or_else(|why| no_answer(&format!("its answer cannot be encoded: {why}")), Bytes::from)
 }
 
 pub fn no_answer(why: &str) -> Bytes {
@@ -105,16 +129,22 @@ pub fn no_answer(why: &str) -> Bytes {
 
 pub(super) fn read_answer<M: Machine>(answer: &[u8]) -> Result<M::Answer, String> {
     match answer.split_first() {
-        Some((0, value)) => decode(value).map_err(|why| format!("its answer cannot be decoded: {why}")),
+        Some((0, value)) => {
+            decode(value).map_err(|why| format!("its answer cannot be decoded: {why}"))
+        }
         Some((1, why)) => Err(String::from_utf8_lossy(why).into_owned()),
-        _ => Err(format!("found an answer of another state machine, expected one of {}", name_of::<M>())),
+        _ => Err(format!(
+            "found an answer of another state machine, expected one of {}",
+            name_of::<M>()
+        )),
     }
 }
 
 /// Rewrites an answer as a release with only the first format would have given it.
 pub(super) fn to_first_format<M: Machine>(answer: &mut Bytes) {
     if matches!(answer.split_first(), Some((0, value)) if Format::of(value) != Format::First) {
-        let first = read_answer::<M>(answer).and_then(|value| encode_as(Format::First, &value, vec![0]));
+        let first =
+            read_answer::<M>(answer).and_then(|value| encode_as(Format::First, &value, vec![0]));
         *answer = first.map_or_else(|why| no_answer(&why), Bytes::from);
     }
 }

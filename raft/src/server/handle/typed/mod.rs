@@ -1,8 +1,9 @@
 //! The adapter that turns a state machine with types into one of bytes.
 //!
-//! The state is encoded and decoded again in [`StateMachine::view`]. A restored state is decoded at its first use, and a replaced
-//! state is dropped by its successor. All of that happens on the thread of the state machine, so a large state costs no leadership.
-//! Pieces are small, so each is encoded or decoded when its part is due.
+//! The state is encoded and decoded again in [`StateMachine::view`]. A restored state is decoded at
+//! its first use, and a replaced state is dropped by its successor. All of that happens on the
+//! thread of the state machine, so a large state costs no leadership. Pieces are small, so each is
+//! encoded or decoded when its part is due.
 //!
 //! Read next: `layout` for the bytes, `pieces` for the check of pieces.
 
@@ -17,7 +18,8 @@ use std::sync::{Arc, Mutex, Once, OnceLock};
 use bytes::Bytes;
 
 use self::layout::{
-    Decoded, admit_command, answer, no_answer, open, read_answer, read_command, retagged, split_version, stamp, to_first_format,
+    Decoded, admit_command, answer, no_answer, open, read_answer, read_command, retagged,
+    split_version, stamp, to_first_format,
 };
 use self::pieces::{Pieces, Trust, merged};
 use self::type_name::{former_name_of, name_of};
@@ -35,7 +37,8 @@ use crate::server::env::Env;
 use crate::server::env::tasks::lock;
 use crate::types::LogIndex;
 
-/// Commands wait for the fingerprint of a state with so many pieces. That also covers data that the pieces lack by mistake.
+/// Commands wait for the fingerprint of a state with so many pieces. That also covers data that the
+/// pieces lack by mistake.
 const FEW_PIECES: usize = 64;
 
 // `#[inline(never)]` lets other crates reuse the code of the crate that defines the state machine.
@@ -48,7 +51,9 @@ impl<M: Machine> Replicated for M {
     #[inline(never)]
     fn encode(command: M::Command) -> Result<Bytes, Failure> {
         let bytes = encode(&command, stamp(Typed::<M>::name(), M::version_of(&command)));
-        bytes.map(Bytes::from).map_err(|why| Failure::Invalid(format!("the command cannot be encoded: {why}")))
+        bytes
+            .map(Bytes::from)
+            .map_err(|why| Failure::Invalid(format!("the command cannot be encoded: {why}")))
     }
 
     fn can_read(command: &[u8]) -> bool {
@@ -100,7 +105,8 @@ pub struct Typed<M> {
     pieces: Option<Arc<Pieces<M>>>,
     /// The form of the snapshot whose first part was restored.
     restoring: Option<Form>,
-    /// A hash of all answers so far. Snapshots have it, and a simulator compares it. Members compare their states instead.
+    /// A hash of all answers so far. Snapshots have it, and a simulator compares it. Members
+    /// compare their states instead.
     digest: u64,
     /// An entry after which no command was applied, if one is known.
     unchanged_since: Cell<Option<LogIndex>>,
@@ -153,7 +159,8 @@ impl<M: Machine> Clone for Typed<M> {
         // A restore may be in flight, whose parts cannot be decoded yet.
         let mut copy = if self.state.get().is_some() { self.view() } else { self.fresh() };
         if self.state.get().is_none() {
-            (copy.encoded, copy.pieces, copy.digest) = (self.encoded.clone(), self.pieces.clone(), self.digest);
+            (copy.encoded, copy.pieces, copy.digest) =
+                (self.encoded.clone(), self.pieces.clone(), self.digest);
         }
         copy.restoring = self.restoring;
         copy
@@ -211,14 +218,16 @@ impl<M: Machine> Typed<M> {
 
     fn fail_to_decode(&self, why: &str) {
         self.fail(format!(
-            "found a snapshot that {} cannot decode ({why}); expected a type that still reads its older states, \
-             for example by `#[serde(default)]` on new fields",
+            "found a snapshot that {} cannot decode ({why}); expected a type that still reads its \
+             older states, for example by `#[serde(default)]` on new fields",
             name_of::<M>()
         ));
     }
 
     fn decode(&self, bytes: &[u8]) -> Result<M, String> {
-        decode_state(bytes, &|field| warn_of_dropped_field(&self.shared.warning, Self::name(), field))
+        decode_state(bytes, &|field| {
+            warn_of_dropped_field(&self.shared.warning, Self::name(), field)
+        })
     }
 
     /// Adds a piece of a snapshot to the state.
@@ -252,14 +261,16 @@ impl<M: Machine> Typed<M> {
     }
 }
 
-/// A halt would refuse folders that earlier releases open, and the field may have been removed on purpose.
+/// A halt would refuse folders that earlier releases open, and the field may have been removed on
+/// purpose.
 #[cold]
 fn warn_of_dropped_field(once: &Once, machine: &str, field: &[u8]) {
     once.call_once(|| {
         tracing::warn!(
             target: "squall",
-            "found the field {:?} in a snapshot, which {machine} does not read, so its data is dropped; if it was renamed, \
-             stop this member before its next snapshot, and add `#[serde(alias)]`",
+            "found the field {:?} in a snapshot, which {machine} does not read, so its data is \
+             dropped; if it was renamed, stop this member before its next snapshot, and add \
+             `#[serde(alias)]`",
             String::from_utf8_lossy(field)
         );
     });
@@ -271,21 +282,34 @@ impl<M: Machine> StateMachine for Typed<M> {
     }
 
     fn apply_at(&mut self, at: &Applying, command: &[u8]) -> Bytes {
-        // The leader has read the command before it wrote it, so other members carry it out. To skip it would diverge from them.
+        // The leader has read the command before it wrote it, so other members carry it out. To
+        // skip it would diverge from them.
         let command = read_command::<M>(command).map_err(|why| {
-            self.fail_to_read(TooNew::Command, command, format!("entry {}: {why}; upgrade this member", at.index))
+            self.fail_to_read(
+                TooNew::Command,
+                command,
+                format!("entry {}: {why}; upgrade this member", at.index),
+            )
         });
-        let (Ok(Decoded { command, level, .. }), true) = (command, self.state().is_some()) else { return Bytes::new() };
+        let (Ok(Decoded { command, level, .. }), true) = (command, self.state().is_some()) else {
+            return Bytes::new();
+        };
         (self.encoded, self.pieces) = (Vec::new(), None);
         self.shared.board.note_use(level);
         if let Some(due) = self.shared.board.sample_due().filter(|due| *due < at.index) {
             self.sample(due, LogIndex(at.index.0 - 1));
         }
         self.unchanged_since.set(Some(at.index));
-        let at = at.with_version(if mutant!(OldCommandNewEffect) { M::VERSION } else { level.version });
-        let answer = self.state.get_mut().map(|state| answer::<M>(&state.apply(command, &at))).unwrap_or_default();
+        let at =
+            at.with_version(if mutant!(OldCommandNewEffect) { M::VERSION } else { level.version });
+        let answer = self
+            .state
+            .get_mut()
+            .map(|state| answer::<M>(&state.apply(command, &at)))
+            .unwrap_or_default();
         let [a, b, c, d, ..] = self.digest.to_le_bytes();
-        self.digest = self.digest << 32 | u64::from(crc32c_append(u32::from_le_bytes([a, b, c, d]), &answer));
+        self.digest =
+            self.digest << 32 | u64::from(crc32c_append(u32::from_le_bytes([a, b, c, d]), &answer));
         answer
     }
 
@@ -295,11 +319,17 @@ impl<M: Machine> StateMachine for Typed<M> {
 
     fn query(&self, query: &[u8]) -> Bytes {
         match (read_command::<M>(query), self.state()) {
-            (Err(why), _) => self.shared.space.as_ref().and_then(|space| space.query(query)).unwrap_or_else(|| no_answer(&why)),
+            (Err(why), _) => self
+                .shared
+                .space
+                .as_ref()
+                .and_then(|space| space.query(query))
+                .unwrap_or_else(|| no_answer(&why)),
             (Ok(query), state) => state.and_then(|state| state.query(query.command)).map_or_else(
                 || {
                     no_answer(&format!(
-                        "found no answer in `Machine::query` of {}, expected a command that it answers",
+                        "found no answer in `Machine::query` of {}, expected a command that it \
+                         answers",
                         name_of::<M>()
                     ))
                 },
@@ -330,7 +360,9 @@ impl<M: Machine> StateMachine for Typed<M> {
             let _encoding = board.encoding();
             view.pieces = Pieces::of(state, &self.shared.trust, board).map(Arc::new);
             if let Some(pieces) = view.pieces.as_ref().map(Arc::downgrade) {
-                board.order_check(Box::new(move || pieces.upgrade().iter().for_each(|pieces| drop(pieces.check()))));
+                board.order_check(Box::new(move || {
+                    pieces.upgrade().iter().for_each(|pieces| drop(pieces.check()))
+                }));
             } else {
                 let bytes = encode_checked(state, Vec::new());
                 if board.allow_snapshot(bytes.as_deref().map(Format::of)) {
@@ -349,20 +381,35 @@ impl<M: Machine> StateMachine for Typed<M> {
         let cursor = |offset: usize| Some(Bytes::copy_from_slice(&offset.to_le_bytes()));
         let Some(from) = from else {
             let form: &[u8] = if self.pieces.is_some() { &[1] } else { &[] };
-            let bytes =
-                [&self.shared.board.name_tag()[..], &M::VERSION.to_le_bytes(), &self.digest.to_le_bytes(), form].concat().into();
+            let bytes = [
+                &self.shared.board.name_tag()[..],
+                &M::VERSION.to_le_bytes(),
+                &self.digest.to_le_bytes(),
+                form,
+            ]
+            .concat()
+            .into();
             return Some(Part { bytes, next: cursor(0) });
         };
         let offset = usize::from_le_bytes(from.try_into().ok()?);
         if let Some(pieces) = &self.pieces {
             let piece = pieces.encode(offset);
-            let is_allowed = self.shared.board.allow_snapshot(piece.as_ref().map(|(bytes, _)| Format::of(bytes)));
+            let is_allowed = self
+                .shared
+                .board
+                .allow_snapshot(piece.as_ref().map(|(bytes, _)| Format::of(bytes)));
             let (bytes, has_next) = piece.ok().filter(|_| is_allowed)?;
-            return Some(Part { bytes: bytes.into(), next: cursor(offset + 1).filter(|_| has_next) });
+            return Some(Part {
+                bytes: bytes.into(),
+                next: cursor(offset + 1).filter(|_| has_next),
+            });
         }
         let part = self.encoded.get(offset..)?.chunks(PART_BYTES).next()?;
         let end = offset + part.len();
-        Some(Part { bytes: Bytes::copy_from_slice(part), next: cursor(end).filter(|_| end < self.encoded.len()) })
+        Some(Part {
+            bytes: Bytes::copy_from_slice(part),
+            next: cursor(end).filter(|_| end < self.encoded.len()),
+        })
     }
 
     fn restore(&mut self, part: &[u8]) -> Result<(), RestoreError> {
@@ -373,14 +420,18 @@ impl<M: Machine> StateMachine for Typed<M> {
             Some(Form::Whole) => self.encoded.extend_from_slice(part),
             Some(Form::Pieces) => self.restore_piece(part)?,
             None => {
-                let first = open::<M>(part, "snapshot").and_then(|(version, rest)| match rest.split_first_chunk() {
-                    Some((digest, [])) => Ok((version, *digest, Form::Whole)),
-                    Some((digest, [1])) => Ok((version, *digest, Form::Pieces)),
-                    _ => Err("found a damaged snapshot".to_owned()),
+                let first = open::<M>(part, "snapshot").and_then(|(version, rest)| {
+                    match rest.split_first_chunk() {
+                        Some((digest, [])) => Ok((version, *digest, Form::Whole)),
+                        Some((digest, [1])) => Ok((version, *digest, Form::Pieces)),
+                        _ => Err("found a damaged snapshot".to_owned()),
+                    }
                 });
-                // The member halts. Otherwise it would take the snapshot for damaged, and remove it.
-                let (version, digest, form) =
-                    first.inspect_err(|why| self.fail_to_read(TooNew::Snapshot, part, why.clone())).map_err(RestoreError::new)?;
+                // The member halts. Otherwise it would take the snapshot for damaged, and remove
+                // it.
+                let (version, digest, form) = first
+                    .inspect_err(|why| self.fail_to_read(TooNew::Snapshot, part, why.clone()))
+                    .map_err(RestoreError::new)?;
                 self.shared.board.note_use(Level { version, format: Format::First });
                 (self.digest, self.restoring) = (u64::from_le_bytes(digest), Some(form));
             }

@@ -1,17 +1,21 @@
 //! A state in [pieces](Machine::pieces) on its way into a snapshot.
 //!
-//! No piece is written before all of them were decoded and merged. A handle does that on a thread of its own, so neither commands
-//! nor the node wait for it. If the merged pieces differ from the state, the member does without pieces from then on.
+//! No piece is written before all of them were decoded and merged. A handle does that on a thread
+//! of its own, so neither commands nor the node wait for it. If the merged pieces differ from the
+//! state, the member does without pieces from then on.
 
 use std::sync::{Arc, Mutex, OnceLock};
 
 use crate::server::env::tasks::lock;
 use crate::server::handle::Machine;
 use crate::server::handle::encoding::depth::on_drop_stack;
-use crate::server::handle::encoding::{Format, decode, encode, encode_as, encode_checked, fingerprint};
+use crate::server::handle::encoding::{
+    Format, decode, encode, encode_as, encode_checked, fingerprint,
+};
 use crate::server::handle::survey::Board;
 
-/// Commands wait for the fingerprint of the whole state at each snapshot, until that has taken longer than this.
+/// Commands wait for the fingerprint of the whole state at each snapshot, until that has taken
+/// longer than this.
 const QUICK_NS: u64 = 25_000_000;
 
 /// A member's experience with the pieces of its state, since its start.
@@ -29,7 +33,8 @@ pub(super) enum Trust {
 /// The locks only make the pieces `Sync`.
 pub(super) struct Pieces<M> {
     pieces: Mutex<Vec<M>>,
-    /// The same pieces, which the merge uses up. They share their data with the state, whereas decoded pieces would double it.
+    /// The same pieces, which the merge uses up. They share their data with the state, whereas
+    /// decoded pieces would double it.
     spare: Mutex<Vec<M>>,
     /// The fingerprint of the state, and the trust that the pieces earn if they have it, too.
     expected: Option<(u64, Trust)>,
@@ -44,9 +49,13 @@ impl<M: Machine> Pieces<M> {
     pub fn of(state: &M, trust: &Arc<Mutex<Trust>>, board: &Board) -> Option<Self> {
         let before = Some(*lock(trust)).filter(|trust| *trust != Trust::Lost)?;
         let pieces = Some(state.pieces()).filter(|pieces| !pieces.is_empty())?.into();
-        // Without a handle there is no comparison, because a simulator should show the harm of wrong pieces.
-        let timed = if before == Trust::Compared { board.timed(|| fingerprint(state).ok()) } else { None };
-        let expected = timed.and_then(|(whole, took_ns)| Some((whole?, if took_ns > QUICK_NS { Trust::Proven } else { before })));
+        // Without a handle there is no comparison, because a simulator should show the harm of
+        // wrong pieces.
+        let timed =
+            if before == Trust::Compared { board.timed(|| fingerprint(state).ok()) } else { None };
+        let expected = timed.and_then(|(whole, took_ns)| {
+            Some((whole?, if took_ns > QUICK_NS { Trust::Proven } else { before }))
+        });
         let (spare, merge, formats) = (state.pieces().into(), OnceLock::new(), OnceLock::new());
         let pieces = Self { pieces, spare, expected, trust: Arc::clone(trust), merge, formats };
         // A small state is merged at once, so that even this snapshot can do without pieces.
@@ -57,7 +66,8 @@ impl<M: Machine> Pieces<M> {
     /// Merges the pieces and compares the result, at its first call.
     fn merge(&self) -> Result<(), String> {
         let merge = || {
-            let spare = Some(std::mem::take(&mut *lock(&self.spare))).filter(|spare| !spare.is_empty());
+            let spare =
+                Some(std::mem::take(&mut *lock(&self.spare))).filter(|spare| !spare.is_empty());
             let state = merged(spare.ok_or("`Machine::merge` has panicked")?)?;
             let Some((whole, earned)) = self.expected else { return Ok(()) };
             let is_same = fingerprint(&state)? == whole || mutant!(SnapshotLosesField);
@@ -66,7 +76,8 @@ impl<M: Machine> Pieces<M> {
                 return Ok(());
             }
             let why = "its merged pieces differ from the state";
-            tracing::warn!(target: "squall", "{why}, so this member encodes the whole state; correct `Machine::pieces` and `merge`");
+            tracing::warn!(target: "squall", "{why}, so this member encodes the whole state; \
+                                              correct `Machine::pieces` and `merge`");
             Err(why.to_owned())
         };
         self.merge.get_or_init(|| on_drop_stack(merge)).clone()
@@ -75,7 +86,12 @@ impl<M: Machine> Pieces<M> {
     /// Checks the pieces at its first call. Returns the format of each.
     pub fn check(&self) -> Result<&[Format], String> {
         self.merge()?;
-        let check = || lock(&self.pieces).iter().map(|piece| Ok(Format::of(&encode_checked(piece, Vec::new())?))).collect();
+        let check = || {
+            lock(&self.pieces)
+                .iter()
+                .map(|piece| Ok(Format::of(&encode_checked(piece, Vec::new())?)))
+                .collect()
+        };
         self.formats.get_or_init(check).as_deref().map_err(Clone::clone)
     }
 
@@ -88,7 +104,12 @@ impl<M: Machine> Pieces<M> {
 
     /// A copy of the whole state.
     pub fn state(&self) -> Result<M, String> {
-        merged(lock(&self.pieces).iter().map(|piece| decode(&encode(piece, Vec::new())?)).collect::<Result<_, _>>()?)
+        merged(
+            lock(&self.pieces)
+                .iter()
+                .map(|piece| decode(&encode(piece, Vec::new())?))
+                .collect::<Result<_, _>>()?,
+        )
     }
 }
 

@@ -19,15 +19,17 @@ pub(super) struct Period {
 }
 
 impl Period {
-    /// webpki has no getter for the dates. It checks them before anything else, and its errors name them.
+    /// webpki has no getter for the dates. It checks them before anything else, and its errors name
+    /// them.
     pub(super) fn of(certificate: &CertificateDer<'_>) -> Option<Self> {
         let parsed = EndEntityCert::try_from(certificate).ok()?;
         let limit_towards = |at_s| {
             let at = UnixTime::since_unix_epoch(Duration::from_secs(at_s));
             match parsed.verify_for_usage(&[], &[], &[], at, KeyUsage::server_auth(), None, None) {
-                Err(Error::CertNotValidYet { not_before: limit, .. } | Error::CertExpired { not_after: limit, .. }) => {
-                    limit.as_secs()
-                }
+                Err(
+                    Error::CertNotValidYet { not_before: limit, .. }
+                    | Error::CertExpired { not_after: limit, .. },
+                ) => limit.as_secs(),
                 _ => at_s,
             }
         };
@@ -36,10 +38,14 @@ impl Period {
 
     /// The words for an end that is near or past.
     ///
-    /// The warning begins with the last quarter of the period, because automatic renewal usually comes after two thirds or earlier.
+    /// The warning begins with the last quarter of the period, because automatic renewal usually
+    /// comes after two thirds or earlier.
     pub(super) fn warning(self, now_s: u64) -> Option<String> {
-        let Some(left_s) = self.last_s.checked_sub(now_s) else { return Some("has expired".to_owned()) };
-        let notice_s = (self.last_s.saturating_sub(self.first_s) / 4).clamp(10 * MINUTE_S, 30 * DAY_S);
+        let Some(left_s) = self.last_s.checked_sub(now_s) else {
+            return Some("has expired".to_owned());
+        };
+        let notice_s =
+            (self.last_s.saturating_sub(self.first_s) / 4).clamp(10 * MINUTE_S, 30 * DAY_S);
         let units = [(DAY_S, "days"), (HOUR_S, "hours"), (MINUTE_S, "minutes")];
         (left_s <= notice_s).then(|| match units.into_iter().find(|(unit_s, _)| left_s > *unit_s) {
             Some((unit_s, unit)) => format!("expires within {} {unit}", left_s.div_ceil(unit_s)),
@@ -63,7 +69,10 @@ mod tests {
         ] {
             let period = Period { first_s: DAY_S, last_s: DAY_S + lifetime_s };
             assert_eq!(period.warning(period.last_s - notice_s - 1), None);
-            assert_eq!(period.warning(period.last_s - notice_s), Some(format!("expires within {words}")));
+            assert_eq!(
+                period.warning(period.last_s - notice_s),
+                Some(format!("expires within {words}"))
+            );
             assert_eq!(period.warning(period.last_s).unwrap(), "expires within a minute");
             assert_eq!(period.warning(period.last_s + 1).unwrap(), "has expired");
         }

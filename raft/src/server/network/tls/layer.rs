@@ -1,7 +1,7 @@
 //! The TLS handshakes of both sides, as a network over another one.
 //!
-//! In TLS 1.3 the side that dials is done before the other side has checked its certificate. So it learns of a refusal by its first
-//! read, in Raft's own handshake.
+//! In TLS 1.3 the side that dials is done before the other side has checked its certificate. So it
+//! learns of a refusal by its first read, in Raft's own handshake.
 //!
 //! Not here: deadlines, which the driver sets.
 
@@ -16,7 +16,9 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use super::{Tls, TlsMode, verifier};
 use crate::server::env::denial::TLS_HANDSHAKE;
-use crate::server::network::{Accept, Connection, Denial, Flaw, Identity, Network, Operation, Stream};
+use crate::server::network::{
+    Accept, Connection, Denial, Flaw, Identity, Network, Operation, Stream,
+};
 use crate::server::wire::Hello;
 use crate::server::wire::codec::encode_hello;
 use crate::server::wire::frame::MAGIC;
@@ -34,7 +36,10 @@ impl Network for Layer {
     fn listen<'a>(&'a self, address: &'a str) -> Operation<'a, Box<dyn Accept>> {
         Box::pin(async move {
             self.tls.renew().await;
-            self.tls.credentials().check_member().map_err(|error| io::Error::new(ErrorKind::InvalidInput, error))?;
+            self.tls
+                .credentials()
+                .check_member()
+                .map_err(|error| io::Error::new(ErrorKind::InvalidInput, error))?;
             self.below.listen(address).await
         })
     }
@@ -44,7 +49,10 @@ impl Network for Layer {
             match self.connect(self.below.dial(address).await?).await {
                 Err(error) if !is_hang_up(&error) && !is_other_protocol(&error) => Err(error),
                 Err(_) if self.tls.mode == TlsMode::Optional => self.below.dial(address).await,
-                Err(error) if is_hang_up(&error) && !self.answers_without_tls(address).await.unwrap_or(false) => {
+                Err(error)
+                    if is_hang_up(&error)
+                        && !self.answers_without_tls(address).await.unwrap_or(false) =>
+                {
                     Err(io::Error::new(error.kind(), "it hung up in the TLS handshake"))
                 }
                 Err(_) => Err(Denial::SpeaksNoTls.into()),
@@ -81,11 +89,15 @@ impl Network for Layer {
 }
 
 impl Layer {
-    /// A member without TLS hangs up in a handshake, but so does a proxy whose member restarts. Only the first answers a greeting
-    /// in plain text. That greeting names no cluster and no node, and its connection serves nothing else.
+    /// A member without TLS hangs up in a handshake, but so does a proxy whose member restarts.
+    /// Only the first answers a greeting in plain text. That greeting names no cluster and no node,
+    /// and its connection serves nothing else.
     async fn answers_without_tls(&self, address: &str) -> io::Result<bool> {
         let (mut connection, mut greeting) = (self.below.dial(address).await?, BytesMut::new());
-        encode_hello(&Hello { cluster: ClusterId(0), from: None, to: NodeId(0), boot: BootNumber(0) }, &mut greeting);
+        encode_hello(
+            &Hello { cluster: ClusterId(0), from: None, to: NodeId(0), boot: BootNumber(0) },
+            &mut greeting,
+        );
         connection.write_all(&greeting).await?;
         connection.flush().await?;
         Ok(connection.peek(MAGIC.len()).await? == MAGIC)
@@ -95,7 +107,9 @@ impl Layer {
         self.tls.renew().await;
         // The name is neither sent nor checked.
         let (facts, name) = (connection.facts.clone(), ServerName::from(Ipv4Addr::UNSPECIFIED));
-        let stream = TlsConnector::from(self.tls.credentials().dialling.clone()).connect(name, connection).await?;
+        let stream = TlsConnector::from(self.tls.credentials().dialling.clone())
+            .connect(name, connection)
+            .await?;
         let identity = identity(stream.get_ref().1).ok_or(Denial::Theirs(Flaw::WrongRole))?;
         Ok(Connection::new(stream).with_facts(facts).with_identity(identity))
     }
@@ -125,7 +139,8 @@ fn identity(session: &CommonState) -> Option<Identity> {
     verifier::identity(session.peer_certificates()?.first()?).ok()
 }
 
-/// Waits until the refused side hangs up. Closing a socket with unread bytes resets it, and the alert could get lost.
+/// Waits until the refused side hangs up. Closing a socket with unread bytes resets it, and the
+/// alert could get lost.
 async fn linger(mut stream: impl Stream) {
     if stream.shutdown().await.is_ok() {
         // The connection ends either way.

@@ -58,8 +58,15 @@ impl Material {
     }
 
     pub(super) fn given(authority: &[u8], certificate: &[u8], key: &[u8]) -> Self {
-        let pem = |purpose: &str, text: &[u8]| Pem { origin: Origin(purpose.to_owned()), text: text.to_vec() };
-        Self { authority: pem("authority", authority), certificate: pem("certificate", certificate), key: pem("key", key) }
+        let pem = |purpose: &str, text: &[u8]| Pem {
+            origin: Origin(purpose.to_owned()),
+            text: text.to_vec(),
+        };
+        Self {
+            authority: pem("authority", authority),
+            certificate: pem("certificate", certificate),
+            key: pem("key", key),
+        }
     }
 }
 
@@ -71,9 +78,11 @@ pub(super) struct Pem {
 impl Pem {
     fn read(purpose: &str, path: &Path) -> Result<Self, TlsError> {
         let (origin, mut text) = (Origin(format!("{purpose} {}", path.display())), Vec::new());
-        match File::open(path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut text)) {
+        match File::open(path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut text))
+        {
             Ok(len) if len as u64 <= FILE_BYTES_MAX => Ok(Self { origin, text }),
-            Ok(_) => Err(origin.error(format!("found more than {FILE_BYTES_MAX} bytes, expected a PEM file"))),
+            Ok(_) => Err(origin
+                .error(format!("found more than {FILE_BYTES_MAX} bytes, expected a PEM file"))),
             Err(error) => Err(origin.error(format!("cannot be read: {error}"))),
         }
     }
@@ -81,12 +90,14 @@ impl Pem {
     /// All certificates in the text. There is at least one.
     pub(super) fn certificates(&self) -> Result<Vec<CertificateDer<'static>>, TlsError> {
         let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(self.text()).collect();
-        let all = all.and_then(|all| if all.is_empty() { Err(pem::Error::NoItemsFound) } else { Ok(all) });
+        let all = all
+            .and_then(|all| if all.is_empty() { Err(pem::Error::NoItemsFound) } else { Ok(all) });
         all.map_err(|error| self.lacks("CERTIFICATE", &error))
     }
 
     pub(super) fn key(&self) -> Result<PrivateKeyDer<'static>, TlsError> {
-        PrivateKeyDer::from_pem_slice(self.text()).map_err(|error| self.lacks("PRIVATE KEY", &error))
+        PrivateKeyDer::from_pem_slice(self.text())
+            .map_err(|error| self.lacks("PRIVATE KEY", &error))
     }
 
     fn text(&self) -> &[u8] {
@@ -100,6 +111,7 @@ impl Pem {
             pem::Error::MissingSectionEnd { .. } => "a section without its end",
             _ => "a damaged section",
         };
-        self.origin.error(format!("expected PEM with `BEGIN {section}` and no password, found {found}"))
+        self.origin
+            .error(format!("expected PEM with `BEGIN {section}` and no password, found {found}"))
     }
 }

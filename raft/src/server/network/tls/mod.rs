@@ -1,9 +1,11 @@
 //! Mutual TLS 1.3 over any network, by rustls.
 //!
-//! Each side shows a certificate of a trusted CA that states its role. The side that dials accepts only members. It does not compare
-//! host names, because members may move, and Raft's own handshake checks which member has answered.
+//! Each side shows a certificate of a trusted CA that states its role. The side that dials accepts
+//! only members. It does not compare host names, because members may move, and Raft's own handshake
+//! checks which member has answered.
 //!
-//! Read next: `material` for the files, `credentials` for their checks, `renewal` for new files, `layer` for the handshakes.
+//! Read next: `material` for the files, `credentials` for their checks, `renewal` for new files,
+//! `layer` for the handshakes.
 
 mod material;
 
@@ -37,15 +39,16 @@ pub enum TlsMode {
     /// They are refused.
     #[default]
     Required,
-    /// They are accepted with every right, and dialled without TLS. This protects nothing. It is the first step to turn TLS on in a
-    /// running cluster.
+    /// They are accepted with every right, and dialled without TLS. This protects nothing. It is
+    /// the first step to turn TLS on in a running cluster.
     Optional,
 }
 
 /// The certificate and key of a member, an operator or a client, and the CAs that it trusts.
 ///
-/// The certificate states role and name in one subject alternative name: `URI:squall:member:NAME`, `URI:squall:operator:NAME` or
-/// `URI:squall:client:NAME`. Clones share their certificates, so [`Self::reload`] on one of them has effect on all.
+/// The certificate states role and name in one subject alternative name: `URI:squall:member:NAME`,
+/// `URI:squall:operator:NAME` or `URI:squall:client:NAME`. Clones share their certificates, so
+/// [`Self::reload`] on one of them has effect on all.
 #[derive(Clone)]
 pub struct Tls {
     shared: Arc<Shared>,
@@ -62,12 +65,15 @@ struct Shared {
 }
 
 impl Tls {
-    /// Reads three PEM files. `authority` may hold several certificates. `certificate` may continue with intermediate ones.
+    /// Reads three PEM files. `authority` may hold several certificates. `certificate` may continue
+    /// with intermediate ones.
     ///
-    /// Renewed files are picked up before the next handshake. Until all three fit together, the previous ones stay in use.
+    /// Renewed files are picked up before the next handshake. Until all three fit together, the
+    /// previous ones stay in use.
     ///
     /// # Errors
-    /// If a file cannot be read or has the wrong content, the key is that of another certificate, or the certificate states no role.
+    /// If a file cannot be read or has the wrong content, the key is that of another certificate,
+    /// or the certificate states no role.
     pub fn from_files(
         authority: impl AsRef<Path>,
         certificate: impl AsRef<Path>,
@@ -81,7 +87,11 @@ impl Tls {
     ///
     /// # Errors
     /// See [`Self::from_files`].
-    pub fn from_pem(authority: impl AsRef<[u8]>, certificate: impl AsRef<[u8]>, key: impl AsRef<[u8]>) -> Result<Self, TlsError> {
+    pub fn from_pem(
+        authority: impl AsRef<[u8]>,
+        certificate: impl AsRef<[u8]>,
+        key: impl AsRef<[u8]>,
+    ) -> Result<Self, TlsError> {
         Self::new(Material::given(authority.as_ref(), certificate.as_ref(), key.as_ref()), None)
     }
 
@@ -122,33 +132,40 @@ impl Tls {
         self.shared.identity.role()
     }
 
-    /// This network with TLS on every connection. Listening fails unless other members would accept the certificate.
+    /// This network with TLS on every connection. Listening fails unless other members would accept
+    /// the certificate.
     #[must_use]
     pub fn over(&self, network: impl Network) -> Arc<dyn Network> {
         Arc::new(Layer { tls: self.clone(), below: Box::new(network) })
     }
 
-    /// Reads the files now, and tells whether they can be used. Handshakes pick them up without this call, too. Open connections stay.
+    /// Reads the files now, and tells whether they can be used. Handshakes pick them up without
+    /// this call, too. Open connections stay.
     ///
     /// # Errors
-    /// As [`Self::replace`], and if there are no files because the certificates were given as bytes.
+    /// As [`Self::replace`], and if there are no files because the certificates were given as
+    /// bytes.
     pub fn reload(&self) -> Result<(), TlsError> {
-        let no_files = || self.credentials().error("it was not read from a file, so only `replace` can change it");
-        self.successor(&Material::read(self.shared.paths.as_ref().ok_or_else(no_files)?)?).map(|new| self.switch(new))
+        let no_files = || {
+            self.credentials().error("it was not read from a file, so only `replace` can change it")
+        };
+        self.successor(&Material::read(self.shared.paths.as_ref().ok_or_else(no_files)?)?)
+            .map(|new| self.switch(new))
     }
 
     /// Uses these PEM contents for all later handshakes. Open connections stay.
     ///
     /// # Errors
-    /// As [`Self::from_files`]; if role or name would change; or if other members would refuse this member. The old certificates then
-    /// stay in use.
+    /// As [`Self::from_files`]; if role or name would change; or if other members would refuse this
+    /// member. The old certificates then stay in use.
     pub fn replace(
         &self,
         authority: impl AsRef<[u8]>,
         certificate: impl AsRef<[u8]>,
         key: impl AsRef<[u8]>,
     ) -> Result<(), TlsError> {
-        self.successor(&Material::given(authority.as_ref(), certificate.as_ref(), key.as_ref())).map(|new| self.switch(new))
+        self.successor(&Material::given(authority.as_ref(), certificate.as_ref(), key.as_ref()))
+            .map(|new| self.switch(new))
     }
 
     /// Credentials that may take the place of the present ones.
@@ -165,7 +182,9 @@ impl Tls {
 
     fn switch(&self, new: Credentials) {
         *lock(&self.shared.credentials) = Arc::new(new);
-        tracing::info!(target: "squall", "the certificates of {} are replaced", self.shared.identity);
+        tracing::info!(
+            target: "squall", "the certificates of {} are replaced", self.shared.identity
+        );
     }
 
     fn credentials(&self) -> Arc<Credentials> {
@@ -175,6 +194,9 @@ impl Tls {
 
 impl fmt::Debug for Tls {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Tls").field("identity", &self.shared.identity).field("mode", &self.mode).finish_non_exhaustive()
+        f.debug_struct("Tls")
+            .field("identity", &self.shared.identity)
+            .field("mode", &self.mode)
+            .finish_non_exhaustive()
     }
 }

@@ -1,8 +1,9 @@
 //! Picks up renewed certificate files.
 //!
-//! Certificates matter only in handshakes, so the files are read before each one, and no task has to watch them. Their contents are
-//! compared, because times and inodes do not show every swap of a link. Files that cannot be used, such as a new certificate beside
-//! the old key, are tried again the next time.
+//! Certificates matter only in handshakes, so the files are read before each one, and no task has
+//! to watch them. Their contents are compared, because times and inodes do not show every swap of a
+//! link. Files that cannot be used, such as a new certificate beside the old key, are tried again
+//! the next time.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -35,8 +36,9 @@ impl Watched {
     /// `None` if a file cannot be read twice, as the pipe of a shell.
     pub(super) fn new(paths: &Paths, taken: Material) -> Option<Self> {
         // The working directory may change later.
-        let [authority, certificate, key] =
-            paths.each_ref().map(|path| std::path::absolute(path).ok().filter(|path| path.is_file()));
+        let [authority, certificate, key] = paths
+            .each_ref()
+            .map(|path| std::path::absolute(path).ok().filter(|path| path.is_file()));
         Some(Self { paths: [authority?, certificate?, key?], taken })
     }
 
@@ -59,7 +61,10 @@ impl Tls {
         let Some(watched) = &*self.shared.watched else { return };
         let look = async {
             let (mut watched, tls) = (Arc::clone(watched).lock_owned().await, self.clone());
-            tokio::task::spawn_blocking(move || tls.note_refusal(watched.take_if_changed(&tls).err())).await
+            tokio::task::spawn_blocking(move || {
+                tls.note_refusal(watched.take_if_changed(&tls).err())
+            })
+            .await
         };
         // A read that ends late serves the next handshake.
         drop(tokio::time::timeout(TIMEOUT, look).await);
@@ -70,7 +75,8 @@ impl Tls {
         if let (None, Some(error)) = (&*refusal, &error) {
             tracing::warn!(target: "squall", "{error}; the previous certificates stay in use");
         }
-        let since_s = refusal.as_ref().map_or_else(|| UnixTime::now().as_secs(), |refusal| refusal.since_s);
+        let since_s =
+            refusal.as_ref().map_or_else(|| UnixTime::now().as_secs(), |refusal| refusal.since_s);
         *refusal = error.map(|error| Refusal { error, since_s });
     }
 

@@ -1,4 +1,5 @@
-//! Checks of certificates: the role that one states, whether it is a member's, and the cause of a refusal.
+//! Checks of certificates: the role that one states, whether it is a member's, and the cause of a
+//! refusal.
 //!
 //! Not here: signatures and periods of validity, which rustls checks.
 
@@ -13,17 +14,24 @@ use rustls::{CertificateError, DigitallySignedStruct, Error, RootCertStore, Sign
 
 use crate::server::network::{Identity, Role};
 
-const EXPECTED: &str = "expected one subject alternative name `URI:squall:ROLE:NAME`, where ROLE is member, operator or client";
+const EXPECTED: &str = "expected one subject alternative name `URI:squall:ROLE:NAME`, where ROLE \
+                        is member, operator or client";
 
 /// The role and name that a certificate states. Does not check who has signed it.
 pub(super) fn identity(certificate: &CertificateDer<'_>) -> Result<Identity, String> {
     let parsed = webpki::EndEntityCert::try_from(certificate);
-    let parsed = parsed.map_err(|error| format!("found an invalid certificate ({error}), expected X.509 version 3"))?;
-    let stated: Vec<&str> = parsed.valid_uri_names().filter_map(|uri| uri.strip_prefix("squall:")).collect();
-    let [stated] = stated[..] else { return Err(format!("found {} roles, {EXPECTED}", stated.len())) };
+    let parsed = parsed.map_err(|error| {
+        format!("found an invalid certificate ({error}), expected X.509 version 3")
+    })?;
+    let stated: Vec<&str> =
+        parsed.valid_uri_names().filter_map(|uri| uri.strip_prefix("squall:")).collect();
+    let [stated] = stated[..] else {
+        return Err(format!("found {} roles, {EXPECTED}", stated.len()));
+    };
     let named = |role: Role| {
         let name = stated.strip_prefix(&format!("{role}:"))?;
-        (!name.is_empty() && name.bytes().all(|byte| byte.is_ascii_graphic())).then(|| Identity::new(role, name))
+        (!name.is_empty() && name.bytes().all(|byte| byte.is_ascii_graphic()))
+            .then(|| Identity::new(role, name))
     };
     let identity = [Role::Member, Role::Operator, Role::Client].into_iter().find_map(named);
     identity.ok_or_else(|| format!("found `squall:{}`, {EXPECTED}", stated.escape_default()))
@@ -37,7 +45,12 @@ pub(super) struct MembersOnly {
 }
 
 impl MembersOnly {
-    pub(super) fn check(&self, theirs: &CertificateDer<'_>, chain: &[CertificateDer<'_>], now: UnixTime) -> Result<(), Error> {
+    pub(super) fn check(
+        &self,
+        theirs: &CertificateDer<'_>,
+        chain: &[CertificateDer<'_>],
+        now: UnixTime,
+    ) -> Result<(), Error> {
         verify_server_cert_signed_by_trust_anchor(
             &ParsedCertificate::try_from(theirs)?,
             &self.roots,
@@ -46,7 +59,11 @@ impl MembersOnly {
             self.algorithms.all,
         )?;
         let is_member = identity(theirs).is_ok_and(|identity| identity.role() == Role::Member);
-        if is_member { Ok(()) } else { Err(CertificateError::ApplicationVerificationFailure.into()) }
+        if is_member {
+            Ok(())
+        } else {
+            Err(CertificateError::ApplicationVerificationFailure.into())
+        }
     }
 }
 

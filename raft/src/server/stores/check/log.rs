@@ -30,22 +30,30 @@ const SCRIPT: [(&str, Range<u64>, u64, usize); 14] = [
     ("records after a gap", FAR - 2..FAR + 3, 5, 50),
 ];
 
-/// Tests a [`LogStore`] against its contract: appends, truncations, purges, limits of reads, and the content after it is opened
-/// again. It cannot tell whether a store syncs, nor in which order.
+/// Tests a [`LogStore`] against its contract: appends, truncations, purges, limits of reads, and
+/// the content after it is opened again. It cannot tell whether a store syncs, nor in which order.
 ///
-/// `open` must return the same store each time, which is empty at first. The one before is dropped by then. The test leaves data in
-/// it.
+/// `open` must return the same store each time, which is empty at first. The one before is dropped
+/// by then. The test leaves data in it.
 ///
 /// # Errors
 /// The first wrong answer, error or panic of the store.
-pub fn check_log_store<L: LogStore>(mut open: impl FnMut() -> io::Result<L>) -> Result<(), ContractError> {
+pub fn check_log_store<L: LogStore>(
+    mut open: impl FnMut() -> io::Result<L>,
+) -> Result<(), ContractError> {
     let mut model = Model::default();
     let mut store = step("opening an empty store", &mut open)?;
     step("in an empty store", || model.compare(&mut store))?;
     for (number, (name, kept, count, len)) in SCRIPT.into_iter().enumerate() {
-        let records = (kept.end - count..kept.end).map(|index| sample(&format!("{index} of batch {number} "), len)).collect();
+        let records = (kept.end - count..kept.end)
+            .map(|index| sample(&format!("{index} of batch {number} "), len))
+            .collect();
         // States become longer and shorter.
-        let batch = LogBatch { records, state: sample(&format!("state {number} "), 100 + number % 3 * 3_000), kept };
+        let batch = LogBatch {
+            records,
+            state: sample(&format!("state {number} "), 100 + number % 3 * 3_000),
+            kept,
+        };
         step(&format!("writing {name}"), || store.write(&batch))?;
         model.write(&batch);
         step(&format!("after {name}"), || model.compare(&mut store))?;
@@ -83,20 +91,35 @@ impl Model {
             next += self.read(store, next..end, u64::MAX)?;
         }
         let middle = start.midpoint(end);
-        for (indexes, bytes_max) in [(middle..middle + 1, u64::MAX), (end - 1..end, 1), (start..end, 1), (start..end, 1_000)] {
+        for (indexes, bytes_max) in [
+            (middle..middle + 1, u64::MAX),
+            (end - 1..end, 1),
+            (start..end, 1),
+            (start..end, 1_000),
+        ] {
             self.read(store, indexes, bytes_max)?;
         }
         Ok(())
     }
 
     /// Compares one read. Returns the number of its records.
-    fn read(&self, store: &mut impl LogStore, indexes: Range<u64>, bytes_max: u64) -> io::Result<u64> {
+    fn read(
+        &self,
+        store: &mut impl LogStore,
+        indexes: Range<u64>,
+        bytes_max: u64,
+    ) -> io::Result<u64> {
         let records = store.read(indexes.clone(), bytes_max)?;
         let (count, most) = (records.len() as u64, indexes.end - indexes.start);
-        require((1..=most).contains(&count), || format!("read of {indexes:?}: found {count} records, expected 1 to {most}"))?;
+        require((1..=most).contains(&count), || {
+            format!("read of {indexes:?}: found {count} records, expected 1 to {most}")
+        })?;
         let bytes: u64 = records.iter().rev().skip(1).map(|record| record.len() as u64).sum();
         require(bytes < bytes_max, || {
-            format!("read of {indexes:?}: found {bytes} bytes before the last record, expected fewer than {bytes_max}")
+            format!(
+                "read of {indexes:?}: found {bytes} bytes before the last record, expected fewer \
+                 than {bytes_max}"
+            )
         })?;
         for (index, record) in indexes.zip(&records) {
             compare(&format!("record {index}"), Some(record), self.records.get(&index))?;

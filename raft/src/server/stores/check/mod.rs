@@ -34,10 +34,16 @@ fn step<T>(name: &str, work: impl FnOnce() -> io::Result<T>) -> Result<T, Contra
 /// Compares the bytes that a store has returned with those that it was given.
 fn compare(what: &str, found: Option<&Bytes>, expected: Option<&Bytes>) -> io::Result<()> {
     let describe = |bytes: Option<&Bytes>| match bytes {
-        Some(bytes) => format!("{} bytes that begin with {:?}", bytes.len(), bytes.slice(..bytes.len().min(24))),
+        Some(bytes) => format!(
+            "{} bytes that begin with {:?}",
+            bytes.len(),
+            bytes.slice(..bytes.len().min(24))
+        ),
         None => "none".to_owned(),
     };
-    require(found == expected, || format!("{what}: found {}, expected {}", describe(found), describe(expected)))
+    require(found == expected, || {
+        format!("{what}: found {}, expected {}", describe(found), describe(expected))
+    })
 }
 
 fn require(holds: bool, finding: impl FnOnce() -> String) -> io::Result<()> {

@@ -32,15 +32,18 @@ const SCRIPT: [(&str, Action, u64, u64, usize); 10] = [
     ("a snapshot that was dropped before", Action::Publish, 3, 200, 50),
 ];
 
-/// Tests a [`SnapshotStore`] against its contract: publishing, cancelling, replacing and removing, the order of the list, reads from
-/// offsets, and the content after it is opened again. It cannot tell whether a store syncs.
+/// Tests a [`SnapshotStore`] against its contract: publishing, cancelling, replacing and removing,
+/// the order of the list, reads from offsets, and the content after it is opened again. It cannot
+/// tell whether a store syncs.
 ///
-/// `open` must return the same store each time, which is empty at first. The one before is dropped by then. The test leaves data in
-/// it.
+/// `open` must return the same store each time, which is empty at first. The one before is dropped
+/// by then. The test leaves data in it.
 ///
 /// # Errors
 /// The first wrong answer, error or panic of the store.
-pub fn check_snapshot_store<S: SnapshotStore>(mut open: impl FnMut() -> io::Result<S>) -> Result<(), ContractError> {
+pub fn check_snapshot_store<S: SnapshotStore>(
+    mut open: impl FnMut() -> io::Result<S>,
+) -> Result<(), ContractError> {
     let mut model = Model::default();
     let mut store = step("opening an empty store", &mut open)?;
     step("in an empty store", || model.compare(&mut store))?;
@@ -60,7 +63,13 @@ pub fn check_snapshot_store<S: SnapshotStore>(mut open: impl FnMut() -> io::Resu
 struct Model(BTreeMap<LogId, Bytes>);
 
 impl Model {
-    fn act(&mut self, store: &mut impl SnapshotStore, action: Action, last: LogId, bytes: Bytes) -> io::Result<()> {
+    fn act(
+        &mut self,
+        store: &mut impl SnapshotStore,
+        action: Action,
+        last: LogId,
+        bytes: Bytes,
+    ) -> io::Result<()> {
         if let Action::Remove = action {
             self.0.remove(&last);
             return store.remove(last);
@@ -81,13 +90,19 @@ impl Model {
     }
 
     fn compare(&self, store: &mut impl SnapshotStore) -> io::Result<()> {
-        let (found, expected) = (store.list()?, self.0.iter().rev().map(|(last, bytes)| (*last, bytes.len() as u64)));
+        let (found, expected) =
+            (store.list()?, self.0.iter().rev().map(|(last, bytes)| (*last, bytes.len() as u64)));
         let expected: Vec<_> = expected.collect();
         require(found == expected, || format!("the list: found {found:?}, expected {expected:?}"))?;
         for (last, bytes) in &self.0 {
             for offset in [0, bytes.len() / 2, bytes.len()] {
-                let found = read_at_most(store.open(*last, offset as u64)?, bytes.len() as u64 + 1)?;
-                compare(&format!("the snapshot up to {last} from byte {offset}"), Some(&found), Some(&bytes.slice(offset..)))?;
+                let found =
+                    read_at_most(store.open(*last, offset as u64)?, bytes.len() as u64 + 1)?;
+                compare(
+                    &format!("the snapshot up to {last} from byte {offset}"),
+                    Some(&found),
+                    Some(&bytes.slice(offset..)),
+                )?;
             }
         }
         let all = SCRIPT.iter().map(|(_, _, term, index, _)| LogId::new(*term, *index));

@@ -1,8 +1,9 @@
 //! Encodes messages into bytes and decodes them, for the writer and the reader of a connection.
 //!
-//! A message that fits in [`Limits::part_bytes`] travels in one frame of its own kind. A longer one travels in several frames of kind
-//! `Part` and a final `Last`. Other frames may stand between them, so a megabyte of entries delays a heartbeat by at most one part. At
-//! most one long message is in flight per direction.
+//! A message that fits in [`Limits::part_bytes`] travels in one frame of its own kind. A longer one
+//! travels in several frames of kind `Part` and a final `Last`. Other frames may stand between
+//! them, so a megabyte of entries delays a heartbeat by at most one part. At most one long message
+//! is in flight per direction.
 //!
 //! ```text
 //!  payload of a part:   0         4      5
@@ -12,7 +13,8 @@
 //!
 //! The total length is not announced, because the receiver could only trust it.
 //!
-//! Not here: sockets, and which side may send which message when. Read next: `parts`, then `receiver`.
+//! Not here: sockets, and which side may send which message when. Read next: `parts`, then
+//! `receiver`.
 
 mod parts;
 
@@ -26,7 +28,9 @@ pub use receiver::{Heard, Incoming, Receiver};
 
 pub use super::{KINDS, KINDS_AT_FIRST};
 #[doc(hidden)]
-pub use super::{KINDS_WITH_CHANGES, KINDS_WITH_DETAILS, KINDS_WITH_GREETINGS, KINDS_WITH_WITNESSES};
+pub use super::{
+    KINDS_WITH_CHANGES, KINDS_WITH_DETAILS, KINDS_WITH_GREETINGS, KINDS_WITH_WITNESSES,
+};
 
 use crate::config::{self, ConfigError};
 use crate::entry::Payload;
@@ -35,8 +39,8 @@ use crate::node::request::{Reply, Request};
 
 use super::frame::{self, FrameError, Kind};
 use super::{
-    Abilities, ENTRIES_MAX, ENTRY_BYTES, ENVELOPE_BYTES, Hello, HelloMirror, Introduction, MessageMirror, ReplyMirror,
-    RequestMirror, WireError,
+    Abilities, ENTRIES_MAX, ENTRY_BYTES, ENVELOPE_BYTES, Hello, HelloMirror, Introduction,
+    MessageMirror, ReplyMirror, RequestMirror, WireError,
 };
 
 /// Bytes of a part before its piece: ordinal and kind.
@@ -45,17 +49,21 @@ const PART_HEADER_LEN: usize = 5;
 /// The least [`Limits::part_bytes`].
 pub const PART_BYTES_MIN: u32 = 256;
 
-const _: () = assert!(PART_BYTES_MIN as u64 >= ENVELOPE_BYTES, "every message without entries fits in a frame");
+const _: () = assert!(
+    PART_BYTES_MIN as u64 >= ENVELOPE_BYTES,
+    "every message without entries fits in a frame"
+);
 
-/// Upper bounds on the sizes that are sent and accepted. The limits of two members may differ, as long as each accepts
-/// what the other sends.
+/// Upper bounds on the sizes that are sent and accepted. The limits of two members may differ, as
+/// long as each accepts what the other sends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
     /// Longest payload of a frame that is accepted. Default 64 KiB.
     pub frame_bytes_max: u32,
     /// Longest message, request or reply, sent or accepted. Default 16 MiB.
     pub message_bytes_max: u32,
-    /// Longest payload of a frame that is sent. A heartbeat may have to wait for one such frame. Default 16 KiB.
+    /// Longest payload of a frame that is sent. A heartbeat may have to wait for one such frame.
+    /// Default 16 KiB.
     pub part_bytes: u32,
 }
 
@@ -74,13 +82,24 @@ impl Limits {
         require(self.part_bytes >= PART_BYTES_MIN, "codec.part_bytes", self.part_bytes, || {
             format!("at least {PART_BYTES_MIN}, so that a control message has no parts")
         })?;
-        require(self.frame_bytes_max >= self.part_bytes, "codec.frame_bytes_max", self.frame_bytes_max, || {
-            format!("at least the length of a part, {} bytes", self.part_bytes)
-        })?;
-        require(self.message_bytes_max >= self.part_bytes, "codec.message_bytes_max", self.message_bytes_max, || {
-            format!("at least the length of a part, {} bytes", self.part_bytes)
-        })?;
-        require(self.message_bytes_max <= 1 << 30, "codec.message_bytes_max", self.message_bytes_max, || "at most 1 GiB".into())
+        require(
+            self.frame_bytes_max >= self.part_bytes,
+            "codec.frame_bytes_max",
+            self.frame_bytes_max,
+            || format!("at least the length of a part, {} bytes", self.part_bytes),
+        )?;
+        require(
+            self.message_bytes_max >= self.part_bytes,
+            "codec.message_bytes_max",
+            self.message_bytes_max,
+            || format!("at least the length of a part, {} bytes", self.part_bytes),
+        )?;
+        require(
+            self.message_bytes_max <= 1 << 30,
+            "codec.message_bytes_max",
+            self.message_bytes_max,
+            || "at most 1 GiB".into(),
+        )
     }
 
     /// Checks that an engine with these limits creates only appends and commands that can be sent.
@@ -99,20 +118,36 @@ impl Limits {
     /// ```
     pub fn carry(&self, engine: &config::Limits) -> Result<(), ConfigError> {
         let entries = engine.append_entries_max;
-        require(entries as usize <= ENTRIES_MAX, "limits.append_entries_max", entries, || format!("at most {ENTRIES_MAX}"))?;
+        require(entries as usize <= ENTRIES_MAX, "limits.append_entries_max", entries, || {
+            format!("at most {ENTRIES_MAX}")
+        })?;
         let payload_bytes = engine.append_bytes_max.max(engine.command_bytes_max);
-        let needed = payload_bytes.saturating_add(ENTRY_BYTES * u64::from(entries) + ENVELOPE_BYTES);
-        require(u64::from(self.message_bytes_max) >= needed, "codec.message_bytes_max", self.message_bytes_max, || {
-            format!("at least the longest append, {needed} bytes")
-        })
+        let needed =
+            payload_bytes.saturating_add(ENTRY_BYTES * u64::from(entries) + ENVELOPE_BYTES);
+        require(
+            u64::from(self.message_bytes_max) >= needed,
+            "codec.message_bytes_max",
+            self.message_bytes_max,
+            || format!("at least the longest append, {needed} bytes"),
+        )
     }
 }
 
-fn require(holds: bool, field: &'static str, found: u32, expected: impl FnOnce() -> String) -> Result<(), ConfigError> {
-    if holds { Ok(()) } else { Err(ConfigError { field, found: found.into(), expected: expected() }) }
+fn require(
+    holds: bool,
+    field: &'static str,
+    found: u32,
+    expected: impl FnOnce() -> String,
+) -> Result<(), ConfigError> {
+    if holds {
+        Ok(())
+    } else {
+        Err(ConfigError { field, found: found.into(), expected: expected() })
+    }
 }
 
-/// A message is longer than [`Limits::message_bytes_max`]. Such a message is neither sent nor accepted.
+/// A message is longer than [`Limits::message_bytes_max`]. Such a message is neither sent nor
+/// accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("message: found {found} bytes, expected at most {max}")]
 pub struct TooLong {
@@ -132,7 +167,10 @@ pub enum CodecError {
     #[error(transparent)]
     Wire(#[from] WireError),
     /// A part is not the next one, or belongs to another kind of message than the parts before it.
-    #[error("part: found number {found} of a {found_kind:?}, expected number {expected} of a {expected_kind:?}")]
+    #[error(
+        "part: found number {found} of a {found_kind:?}, expected number {expected} of a \
+         {expected_kind:?}"
+    )]
     UnexpectedPart {
         /// The part's ordinal.
         found: u32,
@@ -144,7 +182,9 @@ pub enum CodecError {
         expected_kind: Kind,
     },
     /// A part has no content, or belongs to a kind that is never sent in parts.
-    #[error("part of {found_kind}: found {found} bytes, expected a piece of a message, request or reply")]
+    #[error(
+        "part of {found_kind}: found {found} bytes, expected a piece of a message, request or reply"
+    )]
     InvalidPart {
         /// The kind of the whole, as the part says.
         found_kind: u8,
@@ -177,19 +217,22 @@ impl CodecError {
     }
 }
 
-/// Returns whether a message certainly fits in one frame. Any other one is sent as [`Parts`], which allow other frames in
-/// between.
+/// Returns whether a message certainly fits in one frame. Any other one is sent as [`Parts`], which
+/// allow other frames in between.
 #[must_use]
 pub fn fits_a_frame(message: &Message, limits: &Limits) -> bool {
     let (is_plain, entries) = match message.body.carried() {
         Carried::Nothing => return true,
         Carried::Command(_) => (true, 0),
         // The payload does not tell how long the encoded configuration is.
-        Carried::Entries(entries) => {
-            (entries.iter().all(|entry| !matches!(entry.payload, Payload::Configuration(_))), entries.len())
-        }
+        Carried::Entries(entries) => (
+            entries.iter().all(|entry| !matches!(entry.payload, Payload::Configuration(_))),
+            entries.len(),
+        ),
     };
-    is_plain && message.payload_bytes() + ENTRY_BYTES * entries as u64 + ENVELOPE_BYTES <= u64::from(limits.part_bytes)
+    is_plain
+        && message.payload_bytes() + ENTRY_BYTES * entries as u64 + ENVELOPE_BYTES
+            <= u64::from(limits.part_bytes)
 }
 
 /// Appends a whole message to `into`, in one frame if it fits.
@@ -211,7 +254,11 @@ pub fn fits_a_frame(message: &Message, limits: &Limits) -> bool {
 /// encode_message(&message, &limits, receiver.buffer()).unwrap();
 /// assert_eq!(receiver.next(), Ok(Some(Incoming::Message(message))));
 /// ```
-pub fn encode_message(message: &Message, limits: &Limits, into: &mut BytesMut) -> Result<(), TooLong> {
+pub fn encode_message(
+    message: &Message,
+    limits: &Limits,
+    into: &mut BytesMut,
+) -> Result<(), TooLong> {
     parts::encode_whole(Kind::Message, &MessageMirror::from(message), limits, into)
 }
 
@@ -219,7 +266,12 @@ pub fn encode_message(message: &Message, limits: &Limits, into: &mut BytesMut) -
 ///
 /// # Errors
 /// If the request is too long. Then `into` is unchanged.
-pub fn encode_request(id: u64, request: &Request, limits: &Limits, into: &mut BytesMut) -> Result<(), TooLong> {
+pub fn encode_request(
+    id: u64,
+    request: &Request,
+    limits: &Limits,
+    into: &mut BytesMut,
+) -> Result<(), TooLong> {
     parts::encode_whole(Kind::Request, &RequestMirror::new(id, request), limits, into)
 }
 
@@ -227,7 +279,12 @@ pub fn encode_request(id: u64, request: &Request, limits: &Limits, into: &mut By
 ///
 /// # Errors
 /// If the reply is too long. Then `into` is unchanged.
-pub fn encode_reply(id: u64, reply: &Reply, limits: &Limits, into: &mut BytesMut) -> Result<(), TooLong> {
+pub fn encode_reply(
+    id: u64,
+    reply: &Reply,
+    limits: &Limits,
+    into: &mut BytesMut,
+) -> Result<(), TooLong> {
     parts::encode_whole(Kind::Reply, &ReplyMirror::new(id, reply), limits, into)
 }
 
@@ -237,8 +294,13 @@ pub fn encode_hello(hello: &Hello, into: &mut BytesMut) {
 }
 
 /// Like [`encode_hello`], with the abilities of the sender. The first release does not tell them.
-pub(in crate::server) fn encode_hello_with(abilities: Abilities, hello: &Hello, into: &mut BytesMut) {
-    let Abilities { answers_pings, kinds, are_members, address, told, reads_second_format } = abilities;
+pub(in crate::server) fn encode_hello_with(
+    abilities: Abilities,
+    hello: &Hello,
+    into: &mut BytesMut,
+) {
+    let Abilities { answers_pings, kinds, are_members, address, told, reads_second_format } =
+        abilities;
     let mut mirror = HelloMirror::from(hello);
     mirror.address = address;
     mirror.reads_second_format = reads_second_format.then_some(true);
@@ -250,9 +312,17 @@ pub(in crate::server) fn encode_hello_with(abilities: Abilities, hello: &Hello, 
 }
 
 /// Like [`encode_hello`], for a client of this release.
-pub(in crate::server) fn encode_client_hello(hello: &Hello, is_privileged: bool, into: &mut BytesMut) {
+pub(in crate::server) fn encode_client_hello(
+    hello: &Hello,
+    is_privileged: bool,
+    into: &mut BytesMut,
+) {
     let told = Introduction { is_privileged, ..Introduction::default() };
-    encode_hello_with(Abilities { reads_second_format: true, told, ..Abilities::default() }, hello, into);
+    encode_hello_with(
+        Abilities { reads_second_format: true, told, ..Abilities::default() },
+        hello,
+        into,
+    );
 }
 
 /// Like [`encode_hello`], for a member that answers the client's pings.

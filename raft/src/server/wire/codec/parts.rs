@@ -11,7 +11,8 @@ use crate::server::wire::{MessageMirror, ReplyMirror, RequestMirror};
 
 use super::{Limits, PART_HEADER_LEN, TooLong};
 
-/// An encoded message that is sent frame by frame, so that a writer can send control messages in between.
+/// An encoded message that is sent frame by frame, so that a writer can send control messages in
+/// between.
 ///
 /// ```
 /// use bytes::{Bytes, BytesMut};
@@ -72,7 +73,8 @@ impl Parts {
         Ok(Self { kind, rest: encoded.freeze(), ordinal: (!fits).then_some(0), piece_bytes })
     }
 
-    /// Appends the next frame to `into`, and returns whether more follow. After the last frame it appends nothing.
+    /// Appends the next frame to `into`, and returns whether more follow. After the last frame it
+    /// appends nothing.
     pub fn next_into(&mut self, into: &mut BytesMut) -> bool {
         let (kind, ordinal) = match self.ordinal {
             None => {

@@ -1,7 +1,7 @@
 //! Receiving: takes bytes in arbitrary pieces, and returns whole messages.
 //!
-//! Every input leads to a message, an error or a request for more bytes, and never to a panic. The memory in use is
-//! bounded by the limits and by the number of bytes that really arrived.
+//! Every input leads to a message, an error or a request for more bytes, and never to a panic. The
+//! memory in use is bounded by the limits and by the number of bytes that really arrived.
 //! Not here: the reaction of a connection to an error (it ends).
 
 use bytes::{Bytes, BytesMut};
@@ -12,8 +12,9 @@ use crate::node::request::{Reply, Request};
 use crate::server::wire::frame::{Decoder, Frame, Kind};
 use crate::server::wire::{self, Abilities, Hello, ReplyMirror, RequestMirror};
 
-/// Payloads up to this length are decoded in the read buffer, and the parts that are kept are copied. The log's cache counts only
-/// their length, and a shared one would keep a buffer of up to 256 KiB alive. A longer payload is a large share of its buffer.
+/// Payloads up to this length are decoded in the read buffer, and the parts that are kept are
+/// copied. The log's cache counts only their length, and a shared one would keep a buffer of up to
+/// 256 KiB alive. A longer payload is a large share of its buffer.
 const SHORT_BYTES_MAX: usize = 128 << 10;
 
 /// An item that the other side has sent.
@@ -44,13 +45,15 @@ pub enum Incoming {
     Ping,
 }
 
-/// The receiving end of a connection, without the connection itself. After an error, every call returns that error.
+/// The receiving end of a connection, without the connection itself. After an error, every call
+/// returns that error.
 #[derive(Clone, Debug)]
 pub struct Receiver {
     frames: Decoder,
     message_bytes_max: u32,
     in_flight: Option<Assembly>,
-    /// The length of the longest message in parts. The next one gets as much memory, because memory that grows is copied.
+    /// The length of the longest message in parts. The next one gets as much memory, because memory
+    /// that grows is copied.
     longest: usize,
     abilities: Abilities,
     failed: Option<CodecError>,
@@ -88,7 +91,10 @@ impl Receiver {
     ///
     /// # Errors
     /// If the stream is invalid. Every later call returns the same error.
-    #[expect(clippy::should_implement_trait, reason = "an iterator's `None` is an end; here more may follow")]
+    #[expect(
+        clippy::should_implement_trait,
+        reason = "an iterator's `None` is an end; here more may follow"
+    )]
     pub fn next(&mut self) -> Result<Option<Incoming>, CodecError> {
         if let Some(error) = &self.failed {
             return Err(error.clone());
@@ -121,14 +127,16 @@ impl Receiver {
             return Err(error.clone());
         }
         self.frames.end()?;
-        self.in_flight.as_ref().map_or(Ok(()), |assembly| Err(CodecError::CutOff { found: assembly.parts }))
+        self.in_flight
+            .as_ref()
+            .map_or(Ok(()), |assembly| Err(CodecError::CutOff { found: assembly.parts }))
     }
 
     fn take(&mut self) -> Result<Option<Incoming>, CodecError> {
         loop {
-            if let Some(incoming) =
-                self.frames.read_short(SHORT_BYTES_MAX, |kind, payload| decode(kind, payload, &mut self.abilities))?
-            {
+            if let Some(incoming) = self.frames.read_short(SHORT_BYTES_MAX, |kind, payload| {
+                decode(kind, payload, &mut self.abilities)
+            })? {
                 return incoming.map(Some);
             }
             let Some(Frame { kind, payload }) = self.frames.next()? else { return Ok(None) };
@@ -143,15 +151,25 @@ impl Receiver {
     }
 
     /// Adds a part. The last part returns the whole message.
-    fn assemble(&mut self, part: Kind, payload: &[u8]) -> Result<Option<(Kind, Bytes)>, CodecError> {
+    fn assemble(
+        &mut self,
+        part: Kind,
+        payload: &[u8],
+    ) -> Result<Option<(Kind, Bytes)>, CodecError> {
         let (kind, ordinal, piece) = open_part(payload)?;
         let begin = || Assembly { kind, parts: 0, bytes: BytesMut::with_capacity(self.longest) };
         let assembly = self.in_flight.get_or_insert_with(begin);
         if (ordinal, kind) != (assembly.parts, assembly.kind) {
             let (expected, expected_kind) = (assembly.parts, assembly.kind);
-            return Err(CodecError::UnexpectedPart { found: ordinal, found_kind: kind, expected, expected_kind });
+            return Err(CodecError::UnexpectedPart {
+                found: ordinal,
+                found_kind: kind,
+                expected,
+                expected_kind,
+            });
         }
-        let (found, max) = (assembly.bytes.len() as u64 + piece.len() as u64, self.message_bytes_max);
+        let (found, max) =
+            (assembly.bytes.len() as u64 + piece.len() as u64, self.message_bytes_max);
         if found > u64::from(max) {
             return Err(TooLong { found, max }.into());
         }
@@ -162,16 +180,24 @@ impl Receiver {
         }
         self.longest = self.longest.max(assembly.bytes.len());
         // The log's cache may keep the bytes, and counts only their length.
-        let fit = |bytes: BytesMut| if bytes.len() < self.longest / 2 { Bytes::copy_from_slice(&bytes) } else { bytes.freeze() };
+        let fit = |bytes: BytesMut| {
+            if bytes.len() < self.longest / 2 {
+                Bytes::copy_from_slice(&bytes)
+            } else {
+                bytes.freeze()
+            }
+        };
         Ok(self.in_flight.take().map(|assembly| (assembly.kind, fit(assembly.bytes))))
     }
 }
 
 fn open_part(payload: &[u8]) -> Result<(Kind, u32, &[u8]), CodecError> {
     let invalid = |found_kind| CodecError::InvalidPart { found_kind, found: payload.len() };
-    let ([ordinal @ .., number], piece) = payload.split_first_chunk::<PART_HEADER_LEN>().ok_or(invalid(0))?;
+    let ([ordinal @ .., number], piece) =
+        payload.split_first_chunk::<PART_HEADER_LEN>().ok_or(invalid(0))?;
     match Kind::of_number(*number) {
-        // With empty pieces, a sender could send any number of parts without reaching the length limit.
+        // With empty pieces, a sender could send any number of parts without reaching the length
+        // limit.
         Some(kind @ (Kind::Message | Kind::Request | Kind::Reply)) if !piece.is_empty() => {
             Ok((kind, u32::from_le_bytes(*ordinal), piece))
         }
@@ -179,14 +205,20 @@ fn open_part(payload: &[u8]) -> Result<(Kind, u32, &[u8]), CodecError> {
     }
 }
 
-fn decode(kind: Kind, payload: impl wire::Payload, abilities: &mut Abilities) -> Result<Incoming, CodecError> {
+fn decode(
+    kind: Kind,
+    payload: impl wire::Payload,
+    abilities: &mut Abilities,
+) -> Result<Incoming, CodecError> {
     Ok(match kind {
         Kind::Hello => {
             let hello;
             (hello, *abilities) = wire::decode_hello(payload)?;
             Incoming::Hello(hello)
         }
-        Kind::Message => wire::decode_message(payload)?.map_or(Incoming::UnknownMessage, Incoming::Message),
+        Kind::Message => {
+            wire::decode_message(payload)?.map_or(Incoming::UnknownMessage, Incoming::Message)
+        }
         Kind::Request => {
             let (id, request) = wire::decode::<RequestMirror, _>(payload)?;
             Incoming::Request { id, request }
@@ -199,8 +231,14 @@ fn decode(kind: Kind, payload: impl wire::Payload, abilities: &mut Abilities) ->
             wire::decode_ping(payload)?;
             Incoming::Ping
         }
-        // Never reached: parts are assembled before, and `open_part` refuses a part inside of a part.
-        Kind::Part | Kind::Last => return Err(CodecError::InvalidPart { found_kind: kind as u8, found: payload.remaining() }),
+        // Never reached: parts are assembled before, and `open_part` refuses a part inside of a
+        // part.
+        Kind::Part | Kind::Last => {
+            return Err(CodecError::InvalidPart {
+                found_kind: kind as u8,
+                found: payload.remaining(),
+            });
+        }
     })
 }
 

@@ -1,6 +1,7 @@
 //! TLS, with certificates that the tests make.
 //!
-//! Read next: `clusters` for TLS at work, `denials` for failed handshakes, `files` for bad certificates.
+//! Read next: `clusters` for TLS at work, `denials` for failed handshakes, `files` for bad
+//! certificates.
 
 mod clusters;
 
@@ -8,7 +9,10 @@ mod denials;
 
 mod files;
 
-use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair, SanType, date_time_ymd};
+use rcgen::{
+    BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair, SanType,
+    date_time_ymd,
+};
 use squall_raft::server::dialling::Trouble;
 use squall_raft::server::network::{Denial, Network, Tls};
 
@@ -33,7 +37,10 @@ impl Authority {
         change(&mut params);
         params.distinguished_name.push(DnType::CommonName, name);
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        Self(CertifiedIssuer::self_signed(params, KeyPair::generate().expect("a key")).expect("an authority"))
+        Self(
+            CertifiedIssuer::self_signed(params, KeyPair::generate().expect("a key"))
+                .expect("an authority"),
+        )
     }
 
     fn pem(&self) -> String {
@@ -51,9 +58,14 @@ impl Authority {
 
     fn issue_with(&self, who: &str, change: impl FnOnce(&mut CertificateParams)) -> Issued {
         let (mut params, key) = (CertificateParams::default(), KeyPair::generate().expect("a key"));
-        params.subject_alt_names.push(SanType::URI(format!("squall:{who}").try_into().expect("ASCII")));
+        params
+            .subject_alt_names
+            .push(SanType::URI(format!("squall:{who}").try_into().expect("ASCII")));
         change(&mut params);
-        Issued { certificate: params.signed_by(&key, &self.0).expect("a certificate").pem(), key: key.serialize_pem() }
+        Issued {
+            certificate: params.signed_by(&key, &self.0).expect("a certificate").pem(),
+            key: key.serialize_pem(),
+        }
     }
 
     /// Trusts this CA, and shows that certificate.

@@ -1,6 +1,6 @@
-//! Damage to the files of a folder with several segments. The folder is recovered whole, or with damaged entries that are
-//! reported, or it is refused with the name of a file. Silent losses are exactly those that `recovery` lists as the limits of
-//! one copy.
+//! Damage to the files of a folder with several segments. The folder is recovered whole, or with
+//! damaged entries that are reported, or it is refused with the name of a file. Silent losses are
+//! exactly those that `recovery` lists as the limits of one copy.
 
 pub mod random;
 
@@ -18,7 +18,8 @@ use crate::disk::Draws;
 use crate::store::damage::flipped_bits;
 use crate::store::model::Do;
 
-/// Votes, entries of one and of several sectors, truncations within and across segments, and a purge that removes segments.
+/// Votes, entries of one and of several sectors, truncations within and across segments, and a
+/// purge that removes segments.
 pub fn program() -> Vec<Do> {
     vec![
         Do::Vote(Some(1)),
@@ -48,7 +49,8 @@ pub fn samples() -> [Sample; 2] {
 }
 
 fn header(content: &[u8]) -> FileHeader {
-    FileHeader::decode(content.first_chunk::<SECTOR_BYTES>().expect("a header")).expect("an intact header")
+    FileHeader::decode(content.first_chunk::<SECTOR_BYTES>().expect("a header"))
+        .expect("an intact header")
 }
 
 /// The folder with the content of one file replaced.
@@ -60,8 +62,13 @@ pub fn with(files: &Files, at: usize, content: Vec<u8>) -> Files {
 
 /// Expects a refusal that names one of these files.
 fn assert_refused(outcome: &Outcome, names: &[&FileName], what: &str) -> StoreError {
-    let Outcome::Refused(error) = outcome else { panic!("{what}: found {outcome:?}, expected a refusal") };
-    assert!(error.file().is_some_and(|file| names.contains(&file)), "{what}: found {error}, expected one of {names:?}");
+    let Outcome::Refused(error) = outcome else {
+        panic!("{what}: found {outcome:?}, expected a refusal")
+    };
+    assert!(
+        error.file().is_some_and(|file| names.contains(&file)),
+        "{what}: found {error}, expected one of {names:?}"
+    );
     error.clone()
 }
 
@@ -82,7 +89,10 @@ fn the_sample_has_what_these_tests_are_about() {
         assert!(header(&files[0].1).previous != 0, "older segments were removed");
         assert!(sample.last().state.purged.0 > 0 && sample.last().state.hard_state.vote.is_some());
         let (_, _, newest) = sample.newest();
-        assert!(newest.len() >= 2 && newest[newest.len() - 1].len > 512, "a last frame of several sectors behind others");
+        assert!(
+            newest.len() >= 2 && newest[newest.len() - 1].len > 512,
+            "a last frame of several sectors behind others"
+        );
         assert!(matches!(outcome(files, &sample.last().state), Outcome::Whole));
     }
 }
@@ -109,12 +119,15 @@ fn a_flipped_bit_in_any_file_is_reported_or_harmless() {
             }
         }
         let least = 625 * flipped_bits(0).len();
-        assert!([refused, damaged, whole].iter().all(|count| *count > least), "{refused}, {damaged}, {whole}");
+        assert!(
+            [refused, damaged, whole].iter().all(|count| *count > least),
+            "{refused}, {damaged}, {whole}"
+        );
     }
 }
 
-/// A cut shows in the length that a segment was created with, or in the segment that follows. It does not show in the newest
-/// segment, beyond the reserved length.
+/// A cut shows in the length that a segment was created with, or in the segment that follows. It
+/// does not show in the newest segment, beyond the reserved length.
 #[test]
 fn a_file_that_is_cut_anywhere_is_reported_unless_it_is_the_newest_and_not_reserved() {
     for sample in samples() {
@@ -125,11 +138,20 @@ fn a_file_that_is_cut_anywhere_is_reported_unless_it_is_the_newest_and_not_reser
             let needed = frames(content).last().map_or(SECTOR_BYTES as u64, |seal| seal.offset);
             for len in 0..content.len() {
                 let what = format!("{name} cut at {len}");
-                let found = outcome(&with(sample.files(), at, content[..len].to_vec()), &sample.last().state);
-                if len < SECTOR_BYTES || (len as u64) < header.file_bytes || (at != newest && (len as u64) < needed) {
+                let found = outcome(
+                    &with(sample.files(), at, content[..len].to_vec()),
+                    &sample.last().state,
+                );
+                if len < SECTOR_BYTES
+                    || (len as u64) < header.file_bytes
+                    || (at != newest && (len as u64) < needed)
+                {
                     assert_refused(&found, &[name], &what);
                 } else if at == newest {
-                    let whole = newest_frames.iter().take_while(|frame| frame.offset + frame.len <= len as u64).count();
+                    let whole = newest_frames
+                        .iter()
+                        .take_while(|frame| frame.offset + frame.len <= len as u64)
+                        .count();
                     assert_limit(&found, &sample, whole, &what);
                 } else {
                     assert!(matches!(found, Outcome::Whole), "{what}: {found:?}");
@@ -139,7 +161,8 @@ fn a_file_that_is_cut_anywhere_is_reported_unless_it_is_the_newest_and_not_reser
     }
 }
 
-/// An unavoidable silent loss: exactly the frames of the newest segment after the first `newest_frames` are gone.
+/// An unavoidable silent loss: exactly the frames of the newest segment after the first
+/// `newest_frames` are gone.
 fn assert_limit(found: &Outcome, sample: &Sample, newest_frames: usize, what: &str) {
     let expected = sample.state_with(newest_frames);
     let same = match found {
@@ -147,7 +170,10 @@ fn assert_limit(found: &Outcome, sample: &Sample, newest_frames: usize, what: &s
         Outcome::Whole => sample.last().state == *expected,
         Outcome::Refused(_) | Outcome::Damaged(_) => false,
     };
-    assert!(same, "{what}: found {found:?}, expected the state after {newest_frames} frames: {expected:?}");
+    assert!(
+        same,
+        "{what}: found {found:?}, expected the state after {newest_frames} frames: {expected:?}"
+    );
 }
 
 #[test]
@@ -160,7 +186,11 @@ fn files_that_changed_places_are_refused() {
                 swapped[one].1.clone_from(&files[other].1);
                 swapped[other].1.clone_from(&files[one].1);
                 let what = format!("{} and {} swapped", files[one].0, files[other].0);
-                let error = assert_refused(&outcome(&swapped, &sample.last().state), &[&files[one].0, &files[other].0], &what);
+                let error = assert_refused(
+                    &outcome(&swapped, &sample.last().state),
+                    &[&files[one].0, &files[other].0],
+                    &what,
+                );
                 assert!(matches!(error, StoreError::WrongName { .. }), "{error}");
             }
         }
@@ -169,12 +199,20 @@ fn files_that_changed_places_are_refused() {
 
 /// Names before, between and after all segments, each with its own base index and with another.
 fn other_names(files: &Files) -> Vec<SegmentId> {
-    let ids: Vec<_> = files.iter().map(|(name, _)| SegmentId::parse(name).expect("a segment")).collect();
-    let uniques: Vec<u64> =
-        ids.iter().flat_map(|id| [id.unique & 0xffff, id.unique - 1, id.unique, id.unique + 1, id.unique + (1 << 32)]).collect();
+    let ids: Vec<_> =
+        files.iter().map(|(name, _)| SegmentId::parse(name).expect("a segment")).collect();
+    let uniques: Vec<u64> = ids
+        .iter()
+        .flat_map(|id| {
+            [id.unique & 0xffff, id.unique - 1, id.unique, id.unique + 1, id.unique + (1 << 32)]
+        })
+        .collect();
     let bases: Vec<u64> = ids.iter().map(|id| id.base.0).chain([1, 999]).collect();
-    let named = |base: u64| uniques.iter().map(move |unique| SegmentId { base: LogIndex(base), unique: *unique });
-    let mut names: Vec<_> = bases.iter().flat_map(|base| named(*base).collect::<Vec<_>>()).collect();
+    let named = |base: u64| {
+        uniques.iter().map(move |unique| SegmentId { base: LogIndex(base), unique: *unique })
+    };
+    let mut names: Vec<_> =
+        bases.iter().flat_map(|base| named(*base).collect::<Vec<_>>()).collect();
     names.retain(|name| !ids.contains(name));
     names
 }
@@ -191,17 +229,28 @@ fn a_copy_under_another_name_is_refused_or_removed() {
                 changed.push((copy.clone(), content.clone()));
                 let names: Vec<_> = files.iter().map(|(name, _)| name).chain([&copy]).collect();
                 let found = outcome(&changed, &sample.last().state);
-                removed += usize::from(assert_refused_or_whole(&found, &names, &format!("{name} also as {copy}")));
+                removed += usize::from(assert_refused_or_whole(
+                    &found,
+                    &names,
+                    &format!("{name} also as {copy}"),
+                ));
                 // The copy replaces the original.
                 let mut renamed = files.clone();
                 renamed.retain(|(kept, _)| kept != name);
                 renamed.push((copy.clone(), content.clone()));
-                assert_refused(&outcome(&renamed, &sample.last().state), &names, &format!("{name} as {copy}"));
+                assert_refused(
+                    &outcome(&renamed, &sample.last().state),
+                    &names,
+                    &format!("{name} as {copy}"),
+                );
             }
             let unfinished = SegmentId::parse(name).expect("a segment").unfinished_name();
             let mut changed = files.clone();
             changed.push((unfinished, content.clone()));
-            assert!(matches!(outcome(&changed, &sample.last().state), Outcome::Whole), "{name} also as unfinished");
+            assert!(
+                matches!(outcome(&changed, &sample.last().state), Outcome::Whole),
+                "{name} also as unfinished"
+            );
         }
         assert!(removed > 0, "what is older than the log is a rest of a removal");
     }
@@ -223,22 +272,29 @@ fn a_file_that_is_gone_is_missed() {
             let Outcome::Refused(error) = &found else { panic!("without {gone:b}: {found:?}") };
             match error {
                 StoreError::NoLog { .. } => assert!(left.is_empty()),
-                StoreError::MissingSegment { file, .. } => assert!(left.iter().any(|(name, _)| name == file)),
+                StoreError::MissingSegment { file, .. } => {
+                    assert!(left.iter().any(|(name, _)| name == file))
+                }
                 other => panic!("without {gone:b}: {other}"),
             }
-            // A segment with the name of an unfinished one counts as missing. It must still be there after the refusal.
+            // A segment with the name of an unfinished one counts as missing. It must still be
+            // there after the refusal.
             let mut unfinished = files.clone();
             for (at, (name, _)) in unfinished.iter_mut().enumerate() {
                 if gone & (1 << at) != 0 {
                     *name = SegmentId::parse(name).expect("a segment").unfinished_name();
                 }
             }
-            assert!(matches!(outcome(&unfinished, &sample.last().state), Outcome::Refused(_)), "without {gone:b}");
+            assert!(
+                matches!(outcome(&unfinished, &sample.last().state), Outcome::Refused(_)),
+                "without {gone:b}"
+            );
         }
     }
 }
 
-/// The listing shows a subfolder as an empty file, so this covers subfolders too. `files/folder.rs` tests the real listing.
+/// The listing shows a subfolder as an empty file, so this covers subfolders too. `files/folder.rs`
+/// tests the real listing.
 #[test]
 fn a_file_that_is_empty_or_zeroed_is_named() {
     for sample in samples() {
@@ -246,15 +302,16 @@ fn a_file_that_is_empty_or_zeroed_is_named() {
             for emptied in [Vec::new(), vec![0; content.len()], vec![0xff; content.len()]] {
                 let what = format!("{name} emptied to {} bytes", emptied.len());
                 let found = outcome(&with(sample.files(), at, emptied), &sample.last().state);
-                let expected = StoreError::Damaged { file: name.clone(), offset: 0, fault: Fault::FileHeader };
+                let expected =
+                    StoreError::Damaged { file: name.clone(), offset: 0, fault: Fault::FileHeader };
                 assert_eq!(assert_refused(&found, &[name], &what), expected);
             }
         }
     }
 }
 
-/// In a single copy of the log, an older version of the newest segment cannot be recognised. Any other file is checked against
-/// its neighbours.
+/// In a single copy of the log, an older version of the newest segment cannot be recognised. Any
+/// other file is checked against its neighbours.
 #[test]
 fn an_older_copy_of_a_file_is_reported_unless_it_is_the_newest() {
     for sample in samples() {
@@ -284,7 +341,8 @@ fn an_older_copy_of_a_file_is_reported_unless_it_is_the_newest() {
     }
 }
 
-/// Whole sectors are lost in any file. Only a loss in the last frame of the newest segment may go unreported.
+/// Whole sectors are lost in any file. Only a loss in the last frame of the newest segment may go
+/// unreported.
 #[test]
 fn a_lost_sector_is_reported_unless_only_the_last_frame_of_the_newest_segment_lost_one() {
     let mut draws = Draws(11);
@@ -296,11 +354,13 @@ fn a_lost_sector_is_reported_unless_only_the_last_frame_of_the_newest_segment_lo
                 for garbage in [false, true] {
                     let mut lost = content.clone();
                     let sector = start..content.len().min(start + SECTOR_BYTES);
-                    lost[sector].fill_with(|| if garbage { draws.next().to_le_bytes()[0] } else { 0 });
+                    lost[sector]
+                        .fill_with(|| if garbage { draws.next().to_le_bytes()[0] } else { 0 });
                     let what = format!("sector {start} of {name} lost, garbage: {garbage}");
                     let found = outcome(&with(sample.files(), at, lost), &sample.last().state);
                     // Nothing is lost if the new bytes equal the old ones, apart from the stamp.
-                    let is_last = at == newest && (small(last.offset)..small(last.offset + last.len)).contains(&start);
+                    let is_last = at == newest
+                        && (small(last.offset)..small(last.offset + last.len)).contains(&start);
                     if is_last && !matches!(found, Outcome::Whole) {
                         assert_limit(&found, &sample, newest_frames.len() - 1, &what);
                     } else if !matches!(found, Outcome::Whole | Outcome::Damaged(1..)) {
@@ -312,7 +372,8 @@ fn a_lost_sector_is_reported_unless_only_the_last_frame_of_the_newest_segment_lo
     }
 }
 
-/// A write that the power cuts in its padding leaves a whole frame without a stamp. The node then acknowledges that frame.
+/// A write that the power cuts in its padding leaves a whole frame without a stamp. The node then
+/// acknowledges that frame.
 #[test]
 fn a_flipped_bit_is_reported_in_a_last_frame_that_was_recovered_without_its_stamp() {
     for sample in samples() {
@@ -329,14 +390,16 @@ fn a_flipped_bit_is_reported_in_a_last_frame_that_was_recovered_without_its_stam
     }
 }
 
-/// Single flipped bits prove least at stamps and at the first bytes of frames. So these bytes take every other value here.
+/// Single flipped bits prove least at stamps and at the first bytes of frames. So these bytes take
+/// every other value here.
 #[test]
 fn any_other_byte_at_the_edges_of_a_sector_is_reported_unless_it_makes_the_last_frame_look_torn() {
     for sample in samples() {
         let (newest, _, newest_frames) = sample.newest();
         let last = &newest_frames[newest_frames.len() - 1];
         for (at, (name, content)) in sample.files().iter().enumerate() {
-            let edges = (0..content.len()).filter(|byte| matches!(byte % SECTOR_BYTES, 0..4 | 508..));
+            let edges =
+                (0..content.len()).filter(|byte| matches!(byte % SECTOR_BYTES, 0..4 | 508..));
             for byte in edges {
                 for value in (0..=255).step_by(squall_effort::pick(17, 1)) {
                     let mut changed = content.clone();
@@ -359,7 +422,8 @@ fn any_other_byte_at_the_edges_of_a_sector_is_reported_unless_it_makes_the_last_
 fn a_later_frame_whose_first_sector_was_cut_vouches_for_the_one_before() {
     let sample = Sample::live(false, &program());
     let (newest, content, frames) = sample.newest();
-    let (lost, last) = (small(frames[frames.len() - 2].offset), small(frames[frames.len() - 1].offset));
+    let (lost, last) =
+        (small(frames[frames.len() - 2].offset), small(frames[frames.len() - 1].offset));
     for len in [last + 64, last + 100, last + 511] {
         let mut changed = content[..len].to_vec();
         changed[lost..lost + SECTOR_BYTES].fill(0xa5);

@@ -1,8 +1,8 @@
 //! Random programs, and random damage to many bytes in many files.
 //!
-//! The frames of a log have one order across all segments. Only the end of that order may be lost silently, and only if the
-//! damage hit the evidence that the frames were written. For the first lost frame, that is its first byte or a stamp. For each
-//! later one, it is the header.
+//! The frames of a log have one order across all segments. Only the end of that order may be lost
+//! silently, and only if the damage hit the evidence that the frames were written. For the first
+//! lost frame, that is its first byte or a stamp. For each later one, it is the header.
 
 use proptest::prelude::*;
 use proptest::sample::Index;
@@ -64,14 +64,17 @@ impl Harm {
             }
             Self::Garbage { file, start, len, seed } => {
                 let mut draws = Draws(*seed);
-                edit(files, file.index(files.len()), *start, *len, |bytes| bytes.fill_with(|| draws.next().to_le_bytes()[0]))
+                edit(files, file.index(files.len()), *start, *len, |bytes| {
+                    bytes.fill_with(|| draws.next().to_le_bytes()[0])
+                })
             }
             Self::Tail { frames: count, within, len, fill } => {
                 let at = files.len() - 1;
                 let (_, _, newest) = sample.newest();
                 let frame = &newest[newest.len() - 1 - count % newest.len()];
                 let mut content = files[at].1.clone();
-                let start = (small(frame.offset) + within.index(small(frame.len))).min(content.len());
+                let start =
+                    (small(frame.offset) + within.index(small(frame.len))).min(content.len());
                 let end = (start + len).min(content.len());
                 content[start..end].fill(*fill);
                 with(files, at, content)
@@ -99,7 +102,13 @@ fn without(files: &Files, at: usize) -> Files {
     changed
 }
 
-fn edit(files: &Files, at: usize, start: Index, len: usize, mut change: impl FnMut(&mut [u8])) -> Files {
+fn edit(
+    files: &Files,
+    at: usize,
+    start: Index,
+    len: usize,
+    mut change: impl FnMut(&mut [u8]),
+) -> Files {
     let mut content = files[at].1.clone();
     if !content.is_empty() {
         let start = start.index(content.len());
@@ -123,18 +132,22 @@ impl Remains {
         let differs = |from: usize, to: usize| changed.get(from..to) != Some(&original[from..to]);
         let (start, end) = (small(frame.offset), small(frame.offset + frame.len));
         let mut sectors = (start..end).step_by(SECTOR_BYTES);
-        let lacks_stamp = sectors.any(|sector| differs(sector + SECTOR_BYTES - STAMP_BYTES, sector + SECTOR_BYTES));
+        let lacks_stamp = sectors
+            .any(|sector| differs(sector + SECTOR_BYTES - STAMP_BYTES, sector + SECTOR_BYTES));
         let looks_unwritten = lacks_stamp || changed.get(start).is_none_or(|byte| *byte == 0);
         Self { frame, looks_unwritten, is_beheaded: differs(start, start + FRAME_HEADER_BYTES) }
     }
 }
 
 fn remains(original: &Files, changed: &Files) -> Vec<Remains> {
-    let content_of = |name: &FileName| changed.iter().find(|(file, _)| file == name).map_or(&[][..], |(_, content)| &content[..]);
+    let content_of = |name: &FileName| {
+        changed.iter().find(|(file, _)| file == name).map_or(&[][..], |(_, content)| &content[..])
+    };
     let last = changed.last().map(|(name, _)| name);
     let mut remains = Vec::new();
     for (name, content) in original {
-        // A seal adds nothing to the information in the next segment, as long as that segment exists.
+        // A seal adds nothing to the information in the next segment, as long as that segment
+        // exists.
         let is_seal = |frame: &Frame| matches!(frame.records[..], [Record::Sealed { .. }]);
         let counts = |frame: &Frame| !is_seal(frame) || last == Some(name);
         let of_file = frames(content).into_iter().filter(counts);
@@ -155,21 +168,38 @@ pub fn check(sample: &Sample, changed: &Files) -> Result<Outcome, TestCaseError>
     match &found {
         Outcome::Whole | Outcome::Damaged(_) => {}
         Outcome::Refused(error) => {
-            let is_named = error.file().is_some_and(|file| sample.files().iter().any(|(name, _)| name == file));
+            let is_named = error
+                .file()
+                .is_some_and(|file| sample.files().iter().any(|(name, _)| name == file));
             prop_assert!(is_named || changed.is_empty(), "{}", error);
         }
         Outcome::Other(recovered) => {
             // The log may not need its first segment, if all entries there are purged.
             let first = &changed[changed.len() - small(recovered.segments)].1;
             let end = header(first).sequence + recovered.frames;
-            let then = sample.snapshots.iter().rfind(|snapshot| next_sequence(&snapshot.files) <= end);
+            let then =
+                sample.snapshots.iter().rfind(|snapshot| next_sequence(&snapshot.files) <= end);
             let then = then.expect("the log began with a frame");
-            prop_assert!(damaged_beside(recovered, &then.state).is_some(), "not what the log ever was: {:?}", recovered);
-            let lost: Vec<_> =
-                remains(sample.files(), changed).into_iter().filter(|one| one.frame.header.sequence >= end).collect();
-            prop_assert!(lost.first().is_some_and(|one| one.looks_unwritten), "frame {} was written, and is lost", end);
+            prop_assert!(
+                damaged_beside(recovered, &then.state).is_some(),
+                "not what the log ever was: {:?}",
+                recovered
+            );
+            let lost: Vec<_> = remains(sample.files(), changed)
+                .into_iter()
+                .filter(|one| one.frame.header.sequence >= end)
+                .collect();
+            prop_assert!(
+                lost.first().is_some_and(|one| one.looks_unwritten),
+                "frame {} was written, and is lost",
+                end
+            );
             for one in &lost[1..] {
-                prop_assert!(one.is_beheaded, "frame {} follows what was taken for torn", one.frame.header.sequence);
+                prop_assert!(
+                    one.is_beheaded,
+                    "frame {} follows what was taken for torn",
+                    one.frame.header.sequence
+                );
             }
         }
     }
@@ -192,9 +222,12 @@ pub fn any_harm() -> impl Strategy<Value = Harm> {
     let len = || prop_oneof![Just(1_usize), 2..600_usize, 600..4_000_usize];
     let fill = || prop_oneof![2 => Just(0_u8), 1 => any::<u8>()];
     prop_oneof![
-        4 => (at(), at(), len(), fill()).prop_map(|(file, start, len, fill)| Harm::Fill { file, start, len, fill }),
-        2 => (at(), at(), len(), any::<u64>()).prop_map(|(file, start, len, seed)| Harm::Garbage { file, start, len, seed }),
-        4 => (0..3_usize, at(), len(), fill()).prop_map(|(frames, within, len, fill)| Harm::Tail { frames, within, len, fill }),
+        4 => (at(), at(), len(), fill())
+            .prop_map(|(file, start, len, fill)| Harm::Fill { file, start, len, fill }),
+        2 => (at(), at(), len(), any::<u64>())
+            .prop_map(|(file, start, len, seed)| Harm::Garbage { file, start, len, seed }),
+        4 => (0..3_usize, at(), len(), fill())
+            .prop_map(|(frames, within, len, fill)| Harm::Tail { frames, within, len, fill }),
         1 => (at(), at()).prop_map(|(file, len)| Harm::Cut { file, len }),
         1 => at().prop_map(|file| Harm::Remove { file }),
         1 => Just(Harm::RemoveNewest),
@@ -214,8 +247,10 @@ proptest! {
         let sample = Sample::live(preallocate, &program);
         prop_assert!(matches!(outcome(sample.files(), &sample.last().state), Outcome::Whole));
         for harm in harms {
-            let changed = harm.iter().fold(sample.files().clone(), |files, harm| harm.strike(&files, &sample));
-            check(&sample, &changed).map_err(|error| TestCaseError::fail(format!("{harm:?}: {error}")))?;
+            let changed = harm.iter()
+                .fold(sample.files().clone(), |files, harm| harm.strike(&files, &sample));
+            check(&sample, &changed)
+                .map_err(|error| TestCaseError::fail(format!("{harm:?}: {error}")))?;
         }
     }
 }
@@ -234,7 +269,8 @@ fn random_harm_has_every_outcome() {
         let end = (start + 1 + draws.below(300)).min(content.len());
         let mut garbage = Draws(seed);
         content[start..end].fill_with(|| garbage.next().to_le_bytes()[0]);
-        seen[match check(&sample, &with(sample.files(), file, content)).expect("the property holds") {
+        seen[match check(&sample, &with(sample.files(), file, content)).expect("the property holds")
+        {
             Outcome::Refused(_) => 0,
             Outcome::Whole => 1,
             Outcome::Damaged(_) => 2,

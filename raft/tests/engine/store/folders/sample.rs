@@ -86,10 +86,13 @@ impl Sample {
 
 /// Every frame of a segment, including its seal.
 pub fn frames(content: &[u8]) -> Vec<Frame> {
-    let header = FileHeader::decode(content.first_chunk::<SECTOR_BYTES>().expect("a header")).expect("an intact header");
+    let header = FileHeader::decode(content.first_chunk::<SECTOR_BYTES>().expect("a header"))
+        .expect("an intact header");
     let mut reader = Reader::new(&header);
     let mut frames = Vec::new();
-    while let Step::Complete(frame) = reader.next(&content[small(reader.offset()).min(content.len())..]) {
+    while let Step::Complete(frame) =
+        reader.next(&content[small(reader.offset()).min(content.len())..])
+    {
         frames.push(frame);
     }
     frames
@@ -99,7 +102,8 @@ pub fn small(number: u64) -> usize {
     usize::try_from(number).expect("files in tests fit into memory")
 }
 
-/// The result of a boot on a folder, and the folder afterwards. The member already has a log, so it must not create one.
+/// The result of a boot on a folder, and the folder afterwards. The member already has a log, so it
+/// must not create one.
 pub fn recover(files: &Files) -> (Result<Recovered, StoreError>, Files) {
     let mut disk = files.iter().cloned().collect();
     let mut out = Vec::new();
@@ -112,7 +116,9 @@ pub fn recover(files: &Files) -> (Result<Recovered, StoreError>, Files) {
             None => {}
             Some(StoreEvent::Recovered(recovered)) => return (Ok(recovered), Vec::from_iter(disk)),
             Some(StoreEvent::Failed(error)) => return (Err(error), Vec::from_iter(disk)),
-            Some(StoreEvent::Durable(_) | StoreEvent::Fetched(_)) => panic!("nothing was asked for"),
+            Some(StoreEvent::Durable(_) | StoreEvent::Fetched(_)) => {
+                panic!("nothing was asked for")
+            }
         }
     }
     panic!("recovery does not end");
@@ -143,7 +149,8 @@ pub fn outcome(changed: &Files, whole: &State) -> Outcome {
         }
         Ok(found) => {
             let (again, _) = recover(&after);
-            let again = again.map(|again| (again.hard_state, again.purged, again.log, again.torn_bytes));
+            let again =
+                again.map(|again| (again.hard_state, again.purged, again.log, again.torn_bytes));
             let once = (found.hard_state, found.purged, found.log.clone(), 0);
             assert_eq!(again, Ok(once), "what was recovered is recovered again");
             match damaged_beside(&found, whole) {
@@ -155,7 +162,8 @@ pub fn outcome(changed: &Files, whole: &State) -> Outcome {
     }
 }
 
-/// The number of payloads that are reported as damaged; `None` if anything else differs from the state.
+/// The number of payloads that are reported as damaged; `None` if anything else differs from the
+/// state.
 pub fn damaged_beside(found: &Recovered, whole: &State) -> Option<usize> {
     let mut damaged = 0;
     let same = found.hard_state == whole.hard_state

@@ -1,8 +1,8 @@
-//! Rot in a frame may hit its payload and a stamp. Then only the data after the frame proves that it was synced. If that data is a
-//! torn write, recovery overwrites it.
+//! Rot in a frame may hit its payload and a stamp. Then only the data after the frame proves that
+//! it was synced. If that data is a torn write, recovery overwrites it.
 //!
-//! The first boot used to report a damaged entry. The second one took the frame for torn and cut it off, together with the vote
-//! in it. So recovery writes a witness first.
+//! The first boot used to report a damaged entry. The second one took the frame for torn and cut it
+//! off, together with the vote in it. So recovery writes a witness first.
 
 use squall_raft::process::DiskOp;
 use squall_raft::store::format::SECTOR_BYTES;
@@ -12,7 +12,8 @@ use squall_raft::types::BootNumber;
 use super::sample::{Files, Outcome, Sample, options, outcome, small};
 use crate::disk::{Disk, Draws};
 
-/// A sample whose last frame has lost its last sector. After it lie the remains of a torn write, from the given sector on.
+/// A sample whose last frame has lost its last sector. After it lie the remains of a torn write,
+/// from the given sector on.
 fn rotten_then_torn(preallocate: bool, torn_from_sector: usize) -> (Sample, Files) {
     let sample = Sample::live(preallocate, &super::program());
     let (at, _, newest) = sample.newest();
@@ -29,7 +30,8 @@ fn rotten_then_torn(preallocate: bool, torn_from_sector: usize) -> (Sample, File
 /// Runs a recovery for at most `ops` operations. Returns whether it ended, and the operations.
 fn recover_until(disk: &mut Disk, ops: usize) -> (bool, Vec<DiskOp>) {
     let (mut out, mut done) = (Vec::new(), Vec::new());
-    let mut wal = Wal::boot(Options { initialize: false, ..options(true) }, BootNumber(9), &mut out);
+    let mut wal =
+        Wal::boot(Options { initialize: false, ..options(true) }, BootNumber(9), &mut out);
     for _ in 0..ops {
         let (op, what) = out.pop().expect("an operation is under way until the end");
         let event = wal.disk_done(op, disk.carry_out(&what), &mut out);
@@ -61,11 +63,15 @@ fn a_crash_while_the_witness_is_written_forgets_nothing_either() {
         for seed in 0..20 {
             let mut draws = Draws(seed);
             for ops in 0.. {
-                let mut disk = Disk::holding(files.iter().map(|(name, content)| (name, content.clone())));
+                let mut disk =
+                    Disk::holding(files.iter().map(|(name, content)| (name, content.clone())));
                 let (ended, _) = recover_until(&mut disk, ops);
                 disk.lose_power(&mut draws);
                 let found = outcome(&disk.contents(), &sample.last().state);
-                assert!(matches!(found, Outcome::Damaged(1)), "after {ops} operations, seed {seed}: {found:?}");
+                assert!(
+                    matches!(found, Outcome::Damaged(1)),
+                    "after {ops} operations, seed {seed}: {found:?}"
+                );
                 if ended {
                     break;
                 }
@@ -78,7 +84,8 @@ fn a_crash_while_the_witness_is_written_forgets_nothing_either() {
 fn no_witness_is_written_where_an_intact_frame_is_one() {
     let (_, files) = rotten_then_torn(true, 0);
     let mut disk = Disk::holding(files.iter().map(|(name, content)| (name, content.clone())));
-    let frames = |ops: &[DiskOp]| ops.iter().filter(|op| matches!(op, DiskOp::WriteSync { .. })).count();
+    let frames =
+        |ops: &[DiskOp]| ops.iter().filter(|op| matches!(op, DiskOp::WriteSync { .. })).count();
     let (ended, first) = recover_until(&mut disk, 1_000);
     let (_, second) = recover_until(&mut disk, 1_000);
     assert_eq!((ended, frames(&first), frames(&second)), (true, 1, 0));

@@ -20,22 +20,35 @@ pub struct Clients<S: System> {
     sources: Option<Sources>,
     totals: Totals,
     pub(in crate::run) live: Option<Live<S::Spec>>,
-    /// The nodes that they ask, in ascending order: all at first, and then the healthy quorum. A system may name others.
+    /// The nodes that they ask, in ascending order: all at first, and then the healthy quorum. A
+    /// system may name others.
     #[doc(hidden)]
     pub asked: Vec<NodeId>,
 }
 
 impl<S: System> Clients<S> {
-    /// The clients of a plan. Those with the ids `of_cluster` use the arena's client of the whole cluster.
+    /// The clients of a plan. Those with the ids `of_cluster` use the arena's client of the whole
+    /// cluster.
     pub(in crate::run) fn new(
         plan: &Arc<Plan>,
         of_cluster: &[u64],
         sources: Option<Sources>,
         live: Option<Live<S::Spec>>,
     ) -> Self {
-        let client = |at| Client::new(Arc::clone(plan), at).through_cluster_client(of_cluster.contains(&plan.clients[at].id));
-        let (list, asked) = ((0..plan.clients.len()).map(client).collect(), (1..=plan.nodes).map(NodeId).collect());
-        Self { list, history: HistoryOf::<S>::default(), sources, totals: Totals::default(), live, asked }
+        let client = |at| {
+            Client::new(Arc::clone(plan), at)
+                .through_cluster_client(of_cluster.contains(&plan.clients[at].id))
+        };
+        let (list, asked) =
+            ((0..plan.clients.len()).map(client).collect(), (1..=plan.nodes).map(NodeId).collect());
+        Self {
+            list,
+            history: HistoryOf::<S>::default(),
+            sources,
+            totals: Totals::default(),
+            live,
+            asked,
+        }
     }
 
     /// The clients, and a context in which they add their actions to `wishes`.

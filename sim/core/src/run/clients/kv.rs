@@ -39,7 +39,8 @@ pub fn seen(input: &Input, output: &Output) -> Option<Option<Bytes>> {
     }
 }
 
-/// The name of a key: `k0`, `k1` and so on. Nearly all keys are among the first ones, which need no formatting.
+/// The name of a key: `k0`, `k1` and so on. Nearly all keys are among the first ones, which need no
+/// formatting.
 fn key_name(key: u64) -> Bytes {
     const FIRST: [&str; 8] = ["k0", "k1", "k2", "k3", "k4", "k5", "k6", "k7"];
     match usize::try_from(key).ok().and_then(|key| FIRST.get(key)) {

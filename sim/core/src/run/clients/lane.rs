@@ -1,12 +1,15 @@
 //! A lane of a client: works through operations, one at a time.
 //!
-//! This module decides what a client may conclude from an answer, and the judged history is only correct if that is
-//! right: a refusal of one attempt says nothing about an earlier attempt of the same operation.
+//! This module decides what a client may conclude from an answer, and the judged history is only
+//! correct if that is right: a refusal of one attempt says nothing about an earlier attempt of the
+//! same operation.
 //!
-//! A client may also leave retries and the search for the leader to the arena's client of the whole cluster.
+//! A client may also leave retries and the search for the leader to the arena's client of the whole
+//! cluster.
 //!
-//! Lanes take the next operation of their client's plan in turn. So the operations of one client overtake each other, and are
-//! repeated in any order. Not here: the requests and the meaning of answers ([`Caller`]).
+//! Lanes take the next operation of their client's plan in turn. So the operations of one client
+//! overtake each other, and are repeated in any order. Not here: the requests and the meaning of
+//! answers ([`Caller`]).
 
 use std::sync::Arc;
 
@@ -24,8 +27,8 @@ const REFUSED_PAUSE_NS: u64 = 10_000_000;
 /// Longer than any run.
 const TIMEOUT_MAX_NS: u64 = 3_600_000_000_000;
 
-/// The most times that the timeout doubles from attempt to attempt. Without longer timeouts, repeated requests would
-/// overload a system that is slower than a timeout.
+/// The most times that the timeout doubles from attempt to attempt. Without longer timeouts,
+/// repeated requests would overload a system that is slower than a timeout.
 const BACKOFF_DOUBLINGS: u32 = 3;
 
 /// The state that the lanes of a client share.
@@ -37,7 +40,8 @@ pub(super) struct Shared<S: System> {
     position: usize,
     /// The number of lanes.
     lanes: u32,
-    /// True if the driver's client of the whole cluster finds the leader, has the session, and repeats requests.
+    /// True if the driver's client of the whole cluster finds the leader, has the session, and
+    /// repeats requests.
     pub(super) of_cluster: bool,
     /// The next operation that a lane takes.
     next: usize,
@@ -154,7 +158,8 @@ impl<S: System> Lane<S> {
         matches!(self.state, State::Finished)
     }
 
-    /// The operation that is in flight or is being prepared: its number and the time of its invocation.
+    /// The operation that is in flight or is being prepared: its number and the time of its
+    /// invocation.
     pub(super) fn unanswered(&self) -> Option<(u64, u64)> {
         match &self.state {
             State::Asking(asking) => Some((self.cursor as u64, asking.asked.invoked_at_ns)),
@@ -169,7 +174,12 @@ impl<S: System> Lane<S> {
     }
 
     /// Handles an alarm.
-    pub(super) fn on_wake(&mut self, shared: &mut Shared<S>, generation: u32, context: &mut ClientContext<'_, S>) {
+    pub(super) fn on_wake(
+        &mut self,
+        shared: &mut Shared<S>,
+        generation: u32,
+        context: &mut ClientContext<'_, S>,
+    ) {
         if generation != self.generation {
             return;
         }
@@ -183,7 +193,11 @@ impl<S: System> Lane<S> {
     }
 
     /// Handles a reminder.
-    pub(super) fn on_reminder(&mut self, shared: &mut Shared<S>, context: &mut ClientContext<'_, S>) {
+    pub(super) fn on_reminder(
+        &mut self,
+        shared: &mut Shared<S>,
+        context: &mut ClientContext<'_, S>,
+    ) {
         if self.attempts().is_none_or(|attempts| attempts.pausing) {
             return; // No answer is outstanding.
         }
@@ -204,7 +218,8 @@ impl<S: System> Lane<S> {
         context: &mut ClientContext<'_, S>,
     ) {
         shared.caller.heard(&reply);
-        let Some(attempts) = self.attempts().filter(|attempts| handle >= attempts.first_handle) else {
+        let Some(attempts) = self.attempts().filter(|attempts| handle >= attempts.first_handle)
+        else {
             return; // The answer belongs to an operation that is over.
         };
         let is_latest = handle == self.handle && !attempts.pausing;
@@ -230,8 +245,11 @@ impl<S: System> Lane<S> {
                 self.pause(REFUSED_PAUSE_NS, shared, context);
             }
             Next::Later => self.pause(REFUSED_PAUSE_NS, shared, context),
-            // A node outside of the healthy quorum may forward each attempt, and never learn an outcome.
-            Next::Unknown if !context.nodes.contains(&shared.believed_leader) => self.on_timeout(shared, context),
+            // A node outside of the healthy quorum may forward each attempt, and never learn an
+            // outcome.
+            Next::Unknown if !context.nodes.contains(&shared.believed_leader) => {
+                self.on_timeout(shared, context)
+            }
             Next::Unknown => self.on_unknown(shared, context),
             Next::Nothing => {}
         }
@@ -263,11 +281,13 @@ impl<S: System> Lane<S> {
             Begin::Ask(asked) => {
                 context.totals.in_flight += 1;
                 context.totals.writes_in_flight += u64::from(!asked.is_query);
-                context.totals.in_flight_max = context.totals.in_flight_max.max(context.totals.in_flight);
+                context.totals.in_flight_max =
+                    context.totals.in_flight_max.max(context.totals.in_flight);
                 if let Some(live) = context.live.as_deref_mut() {
                     live.invoke(self.operation_id(shared), asked.input.clone());
                 }
-                let late_duplicate = late_duplicate.filter(|_| S::Caller::may_repeat(context.subject, &asked));
+                let late_duplicate =
+                    late_duplicate.filter(|_| S::Caller::may_repeat(context.subject, &asked));
                 State::Asking(Box::new(Asking { asked, late_duplicate, attempts }))
             }
         };
@@ -279,7 +299,11 @@ impl<S: System> Lane<S> {
         (shared.position as u64) << 32 | self.cursor as u64
     }
 
-    fn attempts_from_now(&self, shared: &Shared<S>, context: &ClientContext<'_, S>) -> RequestAttempts {
+    fn attempts_from_now(
+        &self,
+        shared: &Shared<S>,
+        context: &ClientContext<'_, S>,
+    ) -> RequestAttempts {
         let mine = shared.mine();
         let tries = mine.retries.saturating_add(1);
         RequestAttempts {
@@ -321,17 +345,30 @@ impl<S: System> Lane<S> {
         if shared.of_cluster {
             let patience_ns = self.patience_ns(shared, context);
             shared.caller.sent(None, &request);
-            context.wishes.push(ClientAction::SendToCluster { handle: self.handle, request, patience_ns });
+            context.wishes.push(ClientAction::SendToCluster {
+                handle: self.handle,
+                request,
+                patience_ns,
+            });
             self.forget_wake(shared);
             return;
         }
         // Each attempt goes to another node.
-        let any = || usize::try_from(self.handle / u64::from(shared.lanes)).map_or(0, |turn| turn % context.nodes.len().max(1));
+        let any = || {
+            usize::try_from(self.handle / u64::from(shared.lanes))
+                .map_or(0, |turn| turn % context.nodes.len().max(1))
+        };
         let other = S::Caller::suits_any_node(&request).then(|| context.nodes.get(any()).copied());
-        let attempt = self.attempts().map_or(0, |attempts| (self.handle - attempts.first_handle) / u64::from(shared.lanes));
-        let (to, wait_ns) = S::Caller::route(&request, attempt, context.nodes).unwrap_or_else(|| {
-            (other.flatten().unwrap_or(shared.believed_leader), shared.mine().timeout.0.saturating_mul(1 << doublings))
-        });
+        let attempt = self
+            .attempts()
+            .map_or(0, |attempts| (self.handle - attempts.first_handle) / u64::from(shared.lanes));
+        let (to, wait_ns) =
+            S::Caller::route(&request, attempt, context.nodes).unwrap_or_else(|| {
+                (
+                    other.flatten().unwrap_or(shared.believed_leader),
+                    shared.mine().timeout.0.saturating_mul(1 << doublings),
+                )
+            });
         shared.caller.sent(Some(to), &request);
         context.wishes.push(ClientAction::Send { to, handle: self.handle, request });
         self.overdue_ns = context.now_ns.saturating_add(wait_ns);
@@ -339,9 +376,11 @@ impl<S: System> Lane<S> {
         self.remind(shared, context);
     }
 
-    /// The time that the client of the whole cluster gets. It is short for some operations, and in the liveness phase it never ends.
+    /// The time that the client of the whole cluster gets. It is short for some operations, and in
+    /// the liveness phase it never ends.
     fn patience_ns(&self, shared: &Shared<S>, context: &ClientContext<'_, S>) -> u64 {
-        let (timeout_ns, tries) = (shared.mine().timeout.0, shared.mine().retries.saturating_add(1));
+        let (timeout_ns, tries) =
+            (shared.mine().timeout.0, shared.mine().retries.saturating_add(1));
         match self.cursor % 4 {
             _ if !context.may_give_up => TIMEOUT_MAX_NS,
             0 => timeout_ns,
@@ -395,11 +434,17 @@ impl<S: System> Lane<S> {
         self.wake_at(context.now_ns + pause_ns, shared, context);
     }
 
-    fn finish(&mut self, outcome: Outcome<OutputOf<S>>, shared: &mut Shared<S>, context: &mut ClientContext<'_, S>) {
+    fn finish(
+        &mut self,
+        outcome: Outcome<OutputOf<S>>,
+        shared: &mut Shared<S>,
+        context: &mut ClientContext<'_, S>,
+    ) {
         self.finish_at(outcome, None, shared, context);
     }
 
-    /// As [`Self::finish`]. `applied` is the index of the state from which a query was answered, or of a command's entry.
+    /// As [`Self::finish`]. `applied` is the index of the state from which a query was answered, or
+    /// of a command's entry.
     fn finish_at(
         &mut self,
         outcome: Outcome<OutputOf<S>>,
@@ -424,7 +469,11 @@ impl<S: System> Lane<S> {
         }
         if let Some(late) = asking.late_duplicate {
             let at_ns = context.now_ns.saturating_add(late.0);
-            context.wishes.push(ClientAction::SendLate { at_ns, to: shared.believed_leader, request: asking.asked.request });
+            context.wishes.push(ClientAction::SendLate {
+                at_ns,
+                to: shared.believed_leader,
+                request: asking.asked.request,
+            });
         }
         if let Some(live) = context.live.as_deref_mut() {
             live.end(self.operation_id(shared), outcome.clone());

@@ -1,8 +1,8 @@
 //! Judges the clients' history while it grows, so that a violation is found soon after it happens.
 //!
-//! The run asks for a verdict when no operation is in flight, because the answer then costs next to nothing. If the
-//! history seems illegal, the whole history is judged again, for the evidence. If the checker cannot decide, the
-//! history is judged at the end.
+//! The run asks for a verdict when no operation is in flight, because the answer then costs next to
+//! nothing. If the history seems illegal, the whole history is judged again, for the evidence. If
+//! the checker cannot decide, the history is judged at the end.
 //!
 //! Not here: the search for a linearization ([`squall_checkers::linearizability`]).
 
@@ -10,11 +10,12 @@ use squall_checkers::history::Outcome;
 use squall_checkers::linearizability::{Limits, SoFar, Stream};
 use squall_checkers::model::Model;
 
-/// The most configurations that one event may cost. A history that needs more is judged at the end, when later events are known.
+/// The most configurations that one event may cost. A history that needs more is judged at the end,
+/// when later events are known.
 const CONFIGURATIONS_MAX: u64 = 200;
 
-/// The most operations in flight. With more, each event may cost as much, and there are hardly any quiet moments. The
-/// history is then judged at the end.
+/// The most operations in flight. With more, each event may cost as much, and there are hardly any
+/// quiet moments. The history is then judged at the end.
 const IN_FLIGHT_MAX: usize = 32;
 
 /// The checker that judges a run in progress.
@@ -29,7 +30,8 @@ pub struct Live<M: Model> {
 impl<M: Model + Clone> Live<M> {
     /// A checker with an empty history. Its search is at most as long as the one at the end.
     pub(crate) fn new(model: M, search_max: u64) -> Self {
-        let limits = Limits { configurations: search_max.min(CONFIGURATIONS_MAX), ..Limits::default() };
+        let limits =
+            Limits { configurations: search_max.min(CONFIGURATIONS_MAX), ..Limits::default() };
         Self { stream: Some(Stream::new(model, limits)), news: false }
     }
 

@@ -1,8 +1,9 @@
 //! Clients: each one works through its planned operations and records the answers.
 //!
-//! A client is a small state machine. Its inputs are alarms and answers. Its outputs are requests to send and alarms to set. It has a
-//! lane for each operation that it may have in flight at the same time; most clients have one. Not here: the arena that carries
-//! requests, and the judgement. Read next: `lane.rs`, one operation, then [`crate::run::Run`].
+//! A client is a small state machine. Its inputs are alarms and answers. Its outputs are requests
+//! to send and alarms to set. It has a lane for each operation that it may have in flight at the
+//! same time; most clients have one. Not here: the arena that carries requests, and the judgement.
+//! Read next: `lane.rs`, one operation, then [`crate::run::Run`].
 
 #[doc(hidden)]
 pub mod all;
@@ -86,8 +87,8 @@ pub enum ClientAction<R = squall_raft::node::request::Request> {
         /// A number that tells this action from earlier ones.
         generation: u32,
     },
-    /// Remind the client that an answer may be overdue. Earlier reminders remain valid. Nearly every answer comes in
-    /// time, so one reminder serves many requests.
+    /// Remind the client that an answer may be overdue. Earlier reminders remain valid. Nearly
+    /// every answer comes in time, so one reminder serves many requests.
     Remind {
         /// The virtual time.
         at_ns: u64,
@@ -146,7 +147,8 @@ pub struct ClientContext<'a, S: System> {
     pub now_ns: u64,
     /// Set if new operations may begin.
     pub open: bool,
-    /// Set if a client may give an operation up. In the liveness phase it must wait for the outcome.
+    /// Set if a client may give an operation up. In the liveness phase it must wait for the
+    /// outcome.
     pub may_give_up: bool,
     /// The nodes that a client asks in turn, in ascending order, if no answer names the leader.
     pub nodes: &'a [NodeId],
@@ -182,7 +184,8 @@ impl<S: System> Client<S> {
         Self { shared, lanes }
     }
 
-    /// The same client, if it leaves the choice of nodes and all retries to the driver's client of the whole cluster.
+    /// The same client, if it leaves the choice of nodes and all retries to the driver's client of
+    /// the whole cluster.
     #[must_use]
     pub fn through_cluster_client(mut self, is_so: bool) -> Self {
         self.shared.of_cluster = is_so;
@@ -241,7 +244,13 @@ impl<S: System> Client<S> {
     }
 
     /// Handles an answer.
-    pub fn on_reply(&mut self, handle: u64, from: NodeId, reply: ReplyOf<S>, context: &mut ClientContext<'_, S>) {
+    pub fn on_reply(
+        &mut self,
+        handle: u64,
+        from: NodeId,
+        reply: ReplyOf<S>,
+        context: &mut ClientContext<'_, S>,
+    ) {
         let place = lane::place_of(handle, self.lanes.len());
         self.lanes[place].on_reply(&mut self.shared, handle, from, reply, context);
     }

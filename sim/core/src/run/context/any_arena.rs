@@ -1,6 +1,8 @@
-//! The part of [`Arena`] that a context needs, as a trait object. So a system's hooks are compiled once for all arenas.
+//! The part of [`Arena`] that a context needs, as a trait object. So a system's hooks are compiled
+//! once for all arenas.
 //!
-//! Each method calls the one of [`Arena`] with the same name. Not here: steps, for which a run keeps the arena's type.
+//! Each method calls the one of [`Arena`] with the same name. Not here: steps, for which a run
+//! keeps the arena's type.
 
 use squall_raft::process::Process;
 use squall_raft::types::{LocalTime, NodeId};
@@ -36,9 +38,22 @@ pub(super) trait AnyArena<P: Process, J>: Nodes<P> {
     ) -> Option<FaultOutcome>;
     fn put_folder(&mut self, node: NodeId, folder: Disk);
     fn break_before_disk_op(&mut self, node: NodeId, nth: Option<u64>);
-    fn request(&mut self, client: ClientId, handle: RequestHandle, to: NodeId, request: P::Request, both: &mut Both<'_, P, J>);
+    fn request(
+        &mut self,
+        client: ClientId,
+        handle: RequestHandle,
+        to: NodeId,
+        request: P::Request,
+        both: &mut Both<'_, P, J>,
+    );
     fn wake_at(&mut self, at_ns: u64, token: u64, both: &mut Both<'_, P, J>);
-    fn send_for(&mut self, from: NodeId, to: NodeId, message: P::Message, both: &mut Both<'_, P, J>);
+    fn send_for(
+        &mut self,
+        from: NodeId,
+        to: NodeId,
+        message: P::Message,
+        both: &mut Both<'_, P, J>,
+    );
     fn came_to_rest(&mut self);
 }
 
@@ -110,7 +125,14 @@ impl<P: Process, J: Observer<P>, A: Arena<P>> AnyArena<P, J> for A {
         Arena::break_before_disk_op(self, node, nth);
     }
 
-    fn request(&mut self, client: ClientId, handle: RequestHandle, to: NodeId, request: P::Request, both: &mut Both<'_, P, J>) {
+    fn request(
+        &mut self,
+        client: ClientId,
+        handle: RequestHandle,
+        to: NodeId,
+        request: P::Request,
+        both: &mut Both<'_, P, J>,
+    ) {
         Arena::request(self, client, handle, to, request, both);
     }
 
@@ -118,7 +140,13 @@ impl<P: Process, J: Observer<P>, A: Arena<P>> AnyArena<P, J> for A {
         Arena::wake_at(self, at_ns, token, both);
     }
 
-    fn send_for(&mut self, from: NodeId, to: NodeId, message: P::Message, both: &mut Both<'_, P, J>) {
+    fn send_for(
+        &mut self,
+        from: NodeId,
+        to: NodeId,
+        message: P::Message,
+        both: &mut Both<'_, P, J>,
+    ) {
         Arena::send_for(self, from, to, message, both);
     }
 

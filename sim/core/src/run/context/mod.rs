@@ -8,8 +8,8 @@
 //! | [`nodes`] | look into processes and disks, and act as an operator |
 //! | [`health`] | ask of which nodes progress can be demanded |
 //!
-//! A hook cannot take a step, change the faults or the phase, or hide an event from the observers. A method that needs the system's
-//! opinion takes its hooks as an argument.
+//! A hook cannot take a step, change the faults or the phase, or hide an event from the observers.
+//! A method that needs the system's opinion takes its hooks as an argument.
 
 mod any_arena;
 mod health;
@@ -51,9 +51,39 @@ pub struct Context<'a, S: System> {
 
 impl<S: System, A: Arena<S::Process>> Run<S, A> {
     /// The system's hooks, and a context for them.
-    pub(super) fn lend<'a>(&'a mut self, observer: &'a mut Watcher<'_, S>) -> (&'a mut S::Hooks, Context<'a, S>) {
-        let Self { hooks, plan, judge, clients, arena, faults, tried, supervisor, healing, ended, .. } = self;
-        (hooks, Context { plan, judge, clients, arena, observer, phase: self.phase, faults, tried, supervisor, healing, ended })
+    pub(super) fn lend<'a>(
+        &'a mut self,
+        observer: &'a mut Watcher<'_, S>,
+    ) -> (&'a mut S::Hooks, Context<'a, S>) {
+        let Self {
+            hooks,
+            plan,
+            judge,
+            clients,
+            arena,
+            faults,
+            tried,
+            supervisor,
+            healing,
+            ended,
+            ..
+        } = self;
+        (
+            hooks,
+            Context {
+                plan,
+                judge,
+                clients,
+                arena,
+                observer,
+                phase: self.phase,
+                faults,
+                tried,
+                supervisor,
+                healing,
+                ended,
+            },
+        )
     }
 
     #[inline(never)] // Few steps need a context, so the others must not pay for it.
@@ -63,7 +93,11 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
     }
 
     /// Returns whether the system agrees to a step.
-    pub(super) fn propose(&mut self, proposal: Proposal<'_>, observer: &mut Watcher<'_, S>) -> bool {
+    pub(super) fn propose(
+        &mut self,
+        proposal: Proposal<'_>,
+        observer: &mut Watcher<'_, S>,
+    ) -> bool {
         let (hooks, mut cx) = self.lend(observer);
         hooks.agrees(&mut cx, proposal)
     }
@@ -92,9 +126,14 @@ impl<S: System> Context<'_, S> {
         At { ns: self.now_ns(), event: self.events(), node: node.0 }
     }
 
-    /// Asks for a [`Notice::Alarm`]. Its kind is at least [`FIRST_ALARM`](crate::system::FIRST_ALARM).
+    /// Asks for a [`Notice::Alarm`]. Its kind is at least
+    /// [`FIRST_ALARM`](crate::system::FIRST_ALARM).
     pub fn wake(&mut self, at_ns: u64, kind: u8, number: u32) {
-        self.arena.wake_at(at_ns, AlarmToken::OfSystem { kind, number }.pack(), &mut Both::of(self.judge, self.observer));
+        self.arena.wake_at(
+            at_ns,
+            AlarmToken::OfSystem { kind, number }.pack(),
+            &mut Both::of(self.judge, self.observer),
+        );
     }
 
     /// True if checks and marks are on.
@@ -115,7 +154,8 @@ impl<S: System> Context<'_, S> {
         self.faults
     }
 
-    /// Notes whether a fault that the system has carried out took effect. `fault` is its place in the plan.
+    /// Notes whether a fault that the system has carried out took effect. `fault` is its place in
+    /// the plan.
     pub fn tried(&mut self, fault: u32, took_effect: bool) {
         self.tried.note(fault, took_effect);
     }
@@ -126,7 +166,8 @@ impl<S: System> Context<'_, S> {
         self.healing
     }
 
-    /// Gives a healed cluster its whole time once more, because the system is about to disturb it. All of that time is quiet.
+    /// Gives a healed cluster its whole time once more, because the system is about to disturb it.
+    /// All of that time is quiet.
     pub(crate) fn restart_time_limit(&mut self) {
         (self.healing.at_ns, self.healing.quiet_at_ns) = (self.now_ns(), self.now_ns());
     }
@@ -137,15 +178,29 @@ impl<S: System> Context<'_, S> {
         self.ended.get_or_insert_with(|| Ending::found_by(check, violation));
     }
 
-    /// Adds to a failure of progress where it has stopped: the last entry that anyone has applied, and the state of each node.
+    /// Adds to a failure of progress where it has stopped: the last entry that anyone has applied,
+    /// and the state of each node.
     #[doc(hidden)]
     pub fn with_states(&self, violation: Box<Violation>) -> Box<Violation> {
-        let now = |node: u64, what: String| Evidence { event: self.arena.events(), at_ns: self.arena.now(), node, what };
+        let now = |node: u64, what: String| Evidence {
+            event: self.arena.events(),
+            at_ns: self.arena.now(),
+            node,
+            what,
+        };
         let last = self.judge.sight().applied_last.map(|(at_ns, node, index)| {
-            now(node, format!("n{node} applied entry {index} at {}, and nobody has applied a later one", Seconds(at_ns)))
+            now(
+                node,
+                format!(
+                    "n{node} applied entry {index} at {}, and nobody has applied a later one",
+                    Seconds(at_ns)
+                ),
+            )
         });
         let states = NodeState::all(&*self.arena);
-        let lines = states.iter().flat_map(|state| state.lines().into_iter().map(|line| now(state.node, line)));
+        let lines = states
+            .iter()
+            .flat_map(|state| state.lines().into_iter().map(|line| now(state.node, line)));
         violation.because(last.into_iter().chain(lines))
     }
 }

@@ -1,4 +1,5 @@
-//! The nodes of a run: looks into them, and the actions of their operators. Judge and observers see each action's events.
+//! The nodes of a run: looks into them, and the actions of their operators. Judge and observers see
+//! each action's events.
 
 use squall_raft::process::Process;
 use squall_raft::types::{LocalTime, NodeId};
@@ -17,7 +18,11 @@ impl<S: System> Context<'_, S> {
     }
 
     /// Calls `look` with a node's process; `None` if the node is down.
-    pub fn with_process<R>(&self, node: NodeId, mut look: impl FnMut(&S::Process) -> R) -> Option<R> {
+    pub fn with_process<R>(
+        &self,
+        node: NodeId,
+        mut look: impl FnMut(&S::Process) -> R,
+    ) -> Option<R> {
         let mut seen = None;
         self.arena.with_process(node, &mut |process| seen = Some(look(process)));
         seen
@@ -67,7 +72,11 @@ impl<S: System> Context<'_, S> {
     /// Lets the supervisor start a node after its next delay.
     pub fn restart_later(&mut self, node: NodeId) {
         let at_ns = self.now_ns().saturating_add(self.supervisor.delay_ns(node.0));
-        self.arena.wake_at(at_ns, AlarmToken::Supervisor(node.0).pack(), &mut Both::of(self.judge, self.observer));
+        self.arena.wake_at(
+            at_ns,
+            AlarmToken::Supervisor(node.0).pack(),
+            &mut Both::of(self.judge, self.observer),
+        );
     }
 
     /// Kills a process. The page cache survives.
@@ -77,7 +86,11 @@ impl<S: System> Context<'_, S> {
     }
 
     /// Changes a node's configuration from its next start on.
-    pub fn reconfigure(&mut self, node: NodeId, change: impl FnOnce(&mut <S::Process as Process>::Config)) {
+    pub fn reconfigure(
+        &mut self,
+        node: NodeId,
+        change: impl FnOnce(&mut <S::Process as Process>::Config),
+    ) {
         self.arena.reconfigure(node, Box::new(change), &mut Both::of(self.judge, self.observer));
     }
 
@@ -88,7 +101,12 @@ impl<S: System> Context<'_, S> {
     }
 
     /// Sends a message for a node without its process.
-    pub fn send_for(&mut self, from: NodeId, to: NodeId, message: <S::Process as Process>::Message) {
+    pub fn send_for(
+        &mut self,
+        from: NodeId,
+        to: NodeId,
+        message: <S::Process as Process>::Message,
+    ) {
         self.arena.send_for(from, to, message, &mut Both::of(self.judge, self.observer));
     }
 
@@ -98,7 +116,8 @@ impl<S: System> Context<'_, S> {
         self.supervisor.forget(node.0);
     }
 
-    /// Notes that the run ends with idle nodes and no fault in force. The arena's last audit may then demand more.
+    /// Notes that the run ends with idle nodes and no fault in force. The arena's last audit may
+    /// then demand more.
     pub(crate) fn came_to_rest(&mut self) {
         self.arena.came_to_rest();
     }
@@ -107,10 +126,24 @@ impl<S: System> Context<'_, S> {
 /// Disks. `fault` is a place in the plan.
 impl<S: System> Context<'_, S> {
     /// Injects a fault into a disk, if the atlas and the system allow it.
-    pub(crate) fn inflict(&mut self, hooks: &mut S::Hooks, node: NodeId, fault: u32, what: DiskFault, outside_atlas: bool) {
-        let allowed =
-            outside_atlas || self.atlas_allows(hooks, node, &what) && hooks.agrees(self, Proposal::DiskFault(node, &what));
-        let outcome = self.arena.inflict(node, fault, what, allowed, &mut Both::of(self.judge, self.observer));
+    pub(crate) fn inflict(
+        &mut self,
+        hooks: &mut S::Hooks,
+        node: NodeId,
+        fault: u32,
+        what: DiskFault,
+        outside_atlas: bool,
+    ) {
+        let allowed = outside_atlas
+            || self.atlas_allows(hooks, node, &what)
+                && hooks.agrees(self, Proposal::DiskFault(node, &what));
+        let outcome = self.arena.inflict(
+            node,
+            fault,
+            what,
+            allowed,
+            &mut Both::of(self.judge, self.observer),
+        );
         if allowed && matches!(what, DiskFault::Misdirect { writes: 1.., .. }) {
             self.faults.lets_damage(fault, node.0);
         }
@@ -120,10 +153,17 @@ impl<S: System> Context<'_, S> {
     /// Gives a node a new, empty disk.
     #[doc(hidden)]
     pub fn replace_disk(&mut self, node: NodeId) {
-        self.arena.inflict(node, u32::MAX, DiskFault::Replace, true, &mut Both::of(self.judge, self.observer));
+        self.arena.inflict(
+            node,
+            u32::MAX,
+            DiskFault::Replace,
+            true,
+            &mut Both::of(self.judge, self.observer),
+        );
     }
 
-    /// Gives a node that is down the files of another disk. This is no event, so [`Self::slipped`] must follow it.
+    /// Gives a node that is down the files of another disk. This is no event, so [`Self::slipped`]
+    /// must follow it.
     pub fn put_folder(&mut self, node: NodeId, folder: Disk) {
         self.arena.put_folder(node, folder);
     }
@@ -131,14 +171,21 @@ impl<S: System> Context<'_, S> {
     /// Records an operator error that has happened, or that the atlas has forbidden.
     #[doc(hidden)]
     pub fn slipped(&mut self, node: NodeId, fault: u32, kind: SlipKind, happened: bool) {
-        self.arena.inflict(node, fault, DiskFault::Slip(kind), happened, &mut Both::of(self.judge, self.observer));
+        self.arena.inflict(
+            node,
+            fault,
+            DiskFault::Slip(kind),
+            happened,
+            &mut Both::of(self.judge, self.observer),
+        );
         self.tried.note(fault, happened);
     }
 
     /// Takes the tail of latencies from the disks of the healthy quorum.
     #[doc(hidden)]
     pub fn end_slow_operations(&mut self) {
-        let weather = DiskWeather { slow_ppm: 0, ..settings::disks(self.plan, self.plan.disk.fsync, false) };
+        let weather =
+            DiskWeather { slow_ppm: 0, ..settings::disks(self.plan, self.plan.disk.fsync, false) };
         for node in self.healing.quorum.iter().filter(|_| self.plan.disk.slow_ppm > 0) {
             self.arena.set_disk_weather(*node, weather, &mut Both::of(self.judge, self.observer));
         }

@@ -1,6 +1,7 @@
 //! The outputs of faults: actions on the arena, and alarms that call the faults back.
 //!
-//! Plain values only. Not here: the decisions ([`crate::run::faults`]), and carrying them out (`run::phases::safety`).
+//! Plain values only. Not here: the decisions ([`crate::run::faults`]), and carrying them out
+//! (`run::phases::safety`).
 
 use crate::disk::DiskFault;
 use crate::network::{LinkFaults, Trap};
@@ -132,7 +133,8 @@ pub enum Action {
         /// Set if the atlas is not asked.
         outside_atlas: bool,
     },
-    /// Flip bits of a disk in a place that is looked up in the log that is there, if the atlas allows it.
+    /// Flip bits of a disk in a place that is looked up in the log that is there, if the atlas
+    /// allows it.
     Rot {
         /// The node that owns the disk.
         node: u64,
@@ -154,7 +156,8 @@ pub enum Action {
         /// The fault's place in the plan.
         fault: u32,
     },
-    /// Decide the fate of the disk operation that is about to complete, in case the node crashes now.
+    /// Decide the fate of the disk operation that is about to complete, in case the node crashes
+    /// now.
     DecideCrash {
         /// The node that owns the disk.
         node: u64,

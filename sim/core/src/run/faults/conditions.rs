@@ -1,6 +1,7 @@
 //! The conditions of links, disks and clocks: the baseline, as changed by the faults in force.
 //!
-//! Not here: when faults begin and end ([`super`]), and faults of links beyond their weather (`links`).
+//! Not here: when faults begin and end ([`super`]), and faults of links beyond their weather
+//! (`links`).
 
 use super::actions::{Action, Outputs};
 use super::holds::Of;
@@ -14,17 +15,29 @@ impl Faults {
         match changed {
             Hit::Weather(links, _) => {
                 for &(from, to) in links {
-                    outputs.actions.push(Action::LinkWeather { from, to, weather: self.link_weather(from, to) });
+                    outputs.actions.push(Action::LinkWeather {
+                        from,
+                        to,
+                        weather: self.link_weather(from, to),
+                    });
                 }
             }
             Hit::Messages(links, _) | Hit::Bandwidth(links, _) | Hit::Garbled(links, _) => {
                 for &(from, to) in links {
-                    outputs.actions.push(Action::LinkFaults { from, to, faults: self.link_faults(from, to) });
+                    outputs.actions.push(Action::LinkFaults {
+                        from,
+                        to,
+                        faults: self.link_faults(from, to),
+                    });
                 }
             }
             Hit::Syncs(nodes, _) | Hit::Stalled(nodes) => {
                 for &node in nodes {
-                    outputs.actions.push(Action::Disk { node, fsync: self.fsync(node), stalled: self.is_stalled(node) });
+                    outputs.actions.push(Action::Disk {
+                        node,
+                        fsync: self.fsync(node),
+                        stalled: self.is_stalled(node),
+                    });
                 }
             }
             Hit::ClockRate(nodes, _) | Hit::Suspended(nodes) => {
@@ -59,16 +72,28 @@ impl Faults {
     pub fn link_weather(&self, from: u64, to: u64) -> Network {
         let calm = self.calm.network;
         Network {
-            latency: self.changed(Of::Latency(from, to), |weather| weather.latency).unwrap_or(calm.latency),
-            loss_ppm: self.changed(Of::Loss(from, to), |weather| weather.loss_ppm).unwrap_or(calm.loss_ppm),
-            duplicate_ppm: self.changed(Of::Duplication(from, to), |weather| weather.duplicate_ppm).unwrap_or(calm.duplicate_ppm),
-            reorder_ppm: self.changed(Of::Reordering(from, to), |weather| weather.reorder_ppm).unwrap_or(calm.reorder_ppm),
+            latency: self
+                .changed(Of::Latency(from, to), |weather| weather.latency)
+                .unwrap_or(calm.latency),
+            loss_ppm: self
+                .changed(Of::Loss(from, to), |weather| weather.loss_ppm)
+                .unwrap_or(calm.loss_ppm),
+            duplicate_ppm: self
+                .changed(Of::Duplication(from, to), |weather| weather.duplicate_ppm)
+                .unwrap_or(calm.duplicate_ppm),
+            reorder_ppm: self
+                .changed(Of::Reordering(from, to), |weather| weather.reorder_ppm)
+                .unwrap_or(calm.reorder_ppm),
             reorder_delay: calm.reorder_delay,
         }
     }
 
     fn fsync(&self, node: u64) -> Range<Nanos> {
-        if let Some(Hit::Syncs(_, fsync)) = self.last(Of::Fsync(node)) { *fsync } else { self.calm.fsync }
+        if let Some(Hit::Syncs(_, fsync)) = self.last(Of::Fsync(node)) {
+            *fsync
+        } else {
+            self.calm.fsync
+        }
     }
 
     fn is_stalled(&self, node: u64) -> bool {

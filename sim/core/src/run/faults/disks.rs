@@ -1,6 +1,7 @@
 //! Translates the plan's terms for disk faults into those of the simulated disk.
 //!
-//! Not here: the permission for a fault ([`crate::run::faults::atlas`]), and its effect ([`crate::disk`]).
+//! Not here: the permission for a fault ([`crate::run::faults::atlas`]), and its effect
+//! ([`crate::disk`]).
 
 use squall_raft::process::DiskError;
 
@@ -12,7 +13,12 @@ pub(crate) fn kinds(on: &[OpKind]) -> Kinds {
         return Kinds::ALL;
     }
     let has = |kind| on.contains(&kind);
-    Kinds { write: has(OpKind::Write), sync: has(OpKind::Sync), read: has(OpKind::Read), meta: has(OpKind::Meta) }
+    Kinds {
+        write: has(OpKind::Write),
+        sync: has(OpKind::Sync),
+        read: has(OpKind::Read),
+        meta: has(OpKind::Meta),
+    }
 }
 
 pub(crate) const fn failure(failure: DiskFailure) -> DiskError {

@@ -1,7 +1,9 @@
-//! The faults in force, indexed by the property that they change: of a node, of a link or of a clock.
+//! The faults in force, indexed by the property that they change: of a node, of a link or of a
+//! clock.
 //!
-//! Faults overlap. If several change one property, the last one in the plan counts. A lookup costs the same, however
-//! many faults are in force. Not here: the start and end of faults ([`super::Faults`]).
+//! Faults overlap. If several change one property, the last one in the plan counts. A lookup costs
+//! the same, however many faults are in force. Not here: the start and end of faults
+//! ([`super::Faults`]).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -89,12 +91,22 @@ impl Holds {
 /// Calls `change` for every property that a fault changes.
 fn each(hit: &Hit, change: &mut impl FnMut(Of)) {
     match hit {
-        Hit::Down(nodes) | Hit::Paused(nodes) | Hit::Suspended(nodes) | Hit::Slowed { nodes, .. } | Hit::Storage(nodes) => {
+        Hit::Down(nodes)
+        | Hit::Paused(nodes)
+        | Hit::Suspended(nodes)
+        | Hit::Slowed { nodes, .. }
+        | Hit::Storage(nodes) => {
             nodes.iter().for_each(|node| change(Of::Health(*node)));
         }
-        Hit::Cloned(nodes) | Hit::Displaced(nodes) => nodes.iter().for_each(|node| change(Of::Health(*node))),
-        Hit::Syncs(nodes, _) => nodes.iter().flat_map(|node| [Of::Health(*node), Of::Fsync(*node)]).for_each(change),
-        Hit::Stalled(nodes) => nodes.iter().flat_map(|node| [Of::Health(*node), Of::Stall(*node)]).for_each(change),
+        Hit::Cloned(nodes) | Hit::Displaced(nodes) => {
+            nodes.iter().for_each(|node| change(Of::Health(*node)))
+        }
+        Hit::Syncs(nodes, _) => {
+            nodes.iter().flat_map(|node| [Of::Health(*node), Of::Fsync(*node)]).for_each(change)
+        }
+        Hit::Stalled(nodes) => {
+            nodes.iter().flat_map(|node| [Of::Health(*node), Of::Stall(*node)]).for_each(change)
+        }
         Hit::ClockRate(nodes, _) => nodes.iter().for_each(|node| change(Of::ClockRate(*node))),
         Hit::Links(links) | Hit::Flapping { links, .. } => {
             links.iter().for_each(|&(from, to)| change(Of::contact(from, to)));
@@ -110,10 +122,16 @@ fn each(hit: &Hit, change: &mut impl FnMut(Of)) {
                 links.iter().for_each(|&(from, to)| change(quality(from, to)));
             }
         }
-        Hit::Bandwidth(links, _) => links.iter().for_each(|&(from, to)| change(Of::Bandwidth(from, to))),
-        Hit::Garbled(links, _) => links.iter().for_each(|&(from, to)| change(Of::Garbling(from, to))),
+        Hit::Bandwidth(links, _) => {
+            links.iter().for_each(|&(from, to)| change(Of::Bandwidth(from, to)))
+        }
+        Hit::Garbled(links, _) => {
+            links.iter().for_each(|&(from, to)| change(Of::Garbling(from, to)))
+        }
         Hit::Messages(links, chosen) => {
-            for (&(from, to), &kind) in links.iter().flat_map(|link| chosen.kinds.iter().map(move |kind| (link, kind))) {
+            for (&(from, to), &kind) in
+                links.iter().flat_map(|link| chosen.kinds.iter().map(move |kind| (link, kind)))
+            {
                 if chosen.latency.is_some() {
                     change(Of::KindLatency(from, to, kind));
                 }

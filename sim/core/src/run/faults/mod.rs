@@ -1,8 +1,10 @@
-//! Turns planned faults into actions on the arena: when they begin, which nodes they hit, how they end.
+//! Turns planned faults into actions on the arena: when they begin, which nodes they hit, how they
+//! end.
 //!
-//! This module only decides: times and events come in, [`Action`]s go out. Faults may overlap. A node is up again when
-//! the last fault that holds it down has ended. Conditions are computed from the baseline and all faults in force. Not
-//! here: resolving targets (`targets`), carrying out actions ([`crate::run::Run`]). Read next: `waiting`, `holds`.
+//! This module only decides: times and events come in, [`Action`]s go out. Faults may overlap. A
+//! node is up again when the last fault that holds it down has ended. Conditions are computed from
+//! the baseline and all faults in force. Not here: resolving targets (`targets`), carrying out
+//! actions ([`crate::run::Run`]). Read next: `waiting`, `holds`.
 
 pub mod actions;
 mod conditions;
@@ -120,7 +122,8 @@ enum Hit {
     Nothing,
 }
 
-/// How long a flapping cut lasts, and how long the links work in between. For a slow process: the pauses, and the time between them.
+/// How long a flapping cut lasts, and how long the links work in between. For a slow process: the
+/// pauses, and the time between them.
 #[derive(Clone, Copy, Debug)]
 struct Spans {
     down: Range<Nanos>,
@@ -139,7 +142,13 @@ struct Weather {
 impl Faults {
     /// Faults before the first event. Sets the alarms of faults with a fixed time.
     #[must_use]
-    pub fn new(plan: Arc<Vec<Fault>>, entropy: Entropy, calm: Calm, phase_ends_ns: u64, outputs: &mut Outputs) -> Self {
+    pub fn new(
+        plan: Arc<Vec<Fault>>,
+        entropy: Entropy,
+        calm: Calm,
+        phase_ends_ns: u64,
+        outputs: &mut Outputs,
+    ) -> Self {
         for (fault, i) in plan.iter().zip(0..) {
             if let When::At(at) = fault.when {
                 outputs.alarms.push(Alarm { at_ns: at.0, what: AlarmKind::Begin(i) });
@@ -166,13 +175,16 @@ impl Faults {
         }
     }
 
-    /// Adapts the faults to an arena that lacks some capabilities. A fault that needs nothing else is counted and not tried.
+    /// Adapts the faults to an arena that lacks some capabilities. A fault that needs nothing else
+    /// is counted and not tried.
     #[must_use]
     pub fn without(mut self, cannot: &[Capability]) -> Self {
         self.cannot.extend(cannot);
         if cannot.contains(&Capability::DiskOps) {
             // The trigger itself is impossible, whatever the fault would do.
-            let never = self.plan.iter().filter(|fault| matches!(fault.when, When::DiskOp { .. })).count() as u64;
+            let never =
+                self.plan.iter().filter(|fault| matches!(fault.when, When::DiskOp { .. })).count()
+                    as u64;
             if never > 0 {
                 self.inexpressible.insert(Capability::DiskOps.name(), never);
             }
@@ -180,7 +192,8 @@ impl Faults {
         self
     }
 
-    /// Leaves the future to chance: each fault that has not begun happens with even odds, and draws its targets anew.
+    /// Leaves the future to chance: each fault that has not begun happens with even odds, and draws
+    /// its targets anew.
     pub(crate) fn reseed(&mut self, entropy: Entropy) {
         (self.entropy, self.is_branch) = (entropy, true);
     }
@@ -196,7 +209,8 @@ impl Faults {
         &self.inexpressible
     }
 
-    /// The number of faults of each kind that took effect. Admin requests are missing, because their answers decide.
+    /// The number of faults of each kind that took effect. Admin requests are missing, because
+    /// their answers decide.
     #[must_use]
     pub const fn took_effect(&self) -> &BTreeMap<&'static str, u64> {
         &self.took_effect
@@ -215,7 +229,14 @@ impl Faults {
     }
 
     /// Handles an event at a node: sets the alarms of faults that waited for it.
-    pub fn on_event(&mut self, now_ns: u64, event: Event, node: u64, cluster: &Cluster, outputs: &mut Outputs) {
+    pub fn on_event(
+        &mut self,
+        now_ns: u64,
+        event: Event,
+        node: u64,
+        cluster: &Cluster,
+        outputs: &mut Outputs,
+    ) {
         self.on_named_event(now_ns, (event, ""), node, cluster, outputs);
     }
 
@@ -229,27 +250,44 @@ impl Faults {
         outputs: &mut Outputs,
     ) {
         for i in self.waiting.take_due(now_ns, event, node, cluster) {
-            let Some(When::On { plus, .. }) = self.plan.get(i as usize).map(|fault| &fault.when) else { continue };
+            let Some(When::On { plus, .. }) = self.plan.get(i as usize).map(|fault| &fault.when)
+            else {
+                continue;
+            };
             self.met.insert(i, node);
-            outputs.alarms.push(Alarm { at_ns: now_ns.saturating_add(plus.0), what: AlarmKind::Begin(i) });
+            outputs
+                .alarms
+                .push(Alarm { at_ns: now_ns.saturating_add(plus.0), what: AlarmKind::Begin(i) });
         }
     }
 
-    /// The number of the next disk operation after `done` that any fault waits for. Operations are counted per boot.
+    /// The number of the next disk operation after `done` that any fault waits for. Operations are
+    /// counted per boot.
     #[must_use]
     pub fn next_disk_op(&self, done: u64) -> Option<u64> {
         self.waiting.next_disk_op(done)
     }
 
     /// Handles a disk operation that is about to complete: faults that waited for it begin now.
-    pub fn on_disk_op(&mut self, now_ns: u64, node: u64, count: u64, cluster: &Cluster, outputs: &mut Outputs) {
+    pub fn on_disk_op(
+        &mut self,
+        now_ns: u64,
+        node: u64,
+        count: u64,
+        cluster: &Cluster,
+        outputs: &mut Outputs,
+    ) {
         let plan = Arc::clone(&self.plan);
         for i in self.waiting.for_disk_op(count) {
-            let Some(When::DiskOp { who, nth: _, after, executed }) = plan.get(i as usize).map(|fault| &fault.when) else {
+            let Some(When::DiskOp { who, nth: _, after, executed }) =
+                plan.get(i as usize).map(|fault| &fault.when)
+            else {
                 continue;
             };
             if self.holds_down(node) {
-                break; // An earlier fault has ended the process. The others wait for this operation of the next boot.
+                // An earlier fault has ended the process. The others wait for this operation of the
+                // next boot.
+                break;
             }
             if now_ns < after.0 || !cluster.fits(who, node) {
                 continue;
@@ -262,7 +300,13 @@ impl Faults {
     }
 
     /// Handles an alarm.
-    pub fn on_alarm(&mut self, now_ns: u64, what: AlarmKind, cluster: &Cluster, outputs: &mut Outputs) {
+    pub fn on_alarm(
+        &mut self,
+        now_ns: u64,
+        what: AlarmKind,
+        cluster: &Cluster,
+        outputs: &mut Outputs,
+    ) {
         match what {
             AlarmKind::Begin(i) => {
                 let first = self.waiting.first_at_time_of(&self.plan, i);
@@ -273,10 +317,12 @@ impl Faults {
         }
     }
 
-    /// Ends the safety phase: every fault in force ends, except permanent ones, and no new fault begins.
+    /// Ends the safety phase: every fault in force ends, except permanent ones, and no new fault
+    /// begins.
     pub fn heal(&mut self, outputs: &mut Outputs) {
         self.phase_ends_ns = 0;
-        let passing = |i: &u32| self.plan.get(*i as usize).is_none_or(|fault| fault.ends != Ends::Never);
+        let passing =
+            |i: &u32| self.plan.get(*i as usize).is_none_or(|fault| fault.ends != Ends::Never);
         let ending: Vec<u32> = self.active.keys().copied().filter(passing).collect();
         for i in ending {
             self.end(i, outputs);
@@ -325,7 +371,8 @@ impl Faults {
         !self.holds.any(Of::Health(node))
     }
 
-    /// True if no cut in force is between two nodes, in either direction. A flapping cut counts as a cut all the time.
+    /// True if no cut in force is between two nodes, in either direction. A flapping cut counts as
+    /// a cut all the time.
     #[must_use]
     pub fn are_linked(&self, one: u64, other: u64) -> bool {
         !self.holds.any(Of::contact(one, other))
@@ -334,7 +381,9 @@ impl Faults {
     /// True if a cut in force that does not flap drops all messages from one node to another.
     #[doc(hidden)]
     pub fn is_cut_for_good(&self, from: u64, to: u64) -> bool {
-        self.active.values().any(|active| matches!(&active.hit, Hit::Links(links) if links.contains(&(from, to))))
+        self.active
+            .values()
+            .any(|active| matches!(&active.hit, Hit::Links(links) if links.contains(&(from, to))))
     }
 
     fn begin(&mut self, now_ns: u64, i: u32, cluster: &Cluster, outputs: &mut Outputs) {
@@ -369,12 +418,22 @@ impl Faults {
         if fault.what.family() != Family::Operator {
             *self.took_effect.entry(fault.what.kind()).or_default() += 1;
         }
-        let (ends_ns, leader) = (if fault.what.is_instant() { now_ns } else { ends_ns }, cluster.leader());
-        self.struck.push(Struck { fault: i as usize, at_ns: now_ns, ends_ns, nodes: nodes.clone(), leader, met });
+        let (ends_ns, leader) =
+            (if fault.what.is_instant() { now_ns } else { ends_ns }, cluster.leader());
+        self.struck.push(Struck {
+            fault: i as usize,
+            at_ns: now_ns,
+            ends_ns,
+            nodes: nodes.clone(),
+            leader,
+            met,
+        });
         outputs.began.push((i, nodes));
         if let Hit::Flapping { spans, .. } | Hit::Slowed { spans, .. } = &hit {
             let turn_ns = stream.between(spans.down.low.0, spans.down.high.0);
-            outputs.alarms.push(Alarm { at_ns: now_ns.saturating_add(turn_ns), what: AlarmKind::Flap(i) });
+            outputs
+                .alarms
+                .push(Alarm { at_ns: now_ns.saturating_add(turn_ns), what: AlarmKind::Flap(i) });
         }
         let changed = hit.clone();
         self.holds.begin(i, &hit);
@@ -413,7 +472,14 @@ impl Faults {
             What::Slow { who, stops, runs } => {
                 let nodes = hit(who);
                 self.pause(i, &nodes, outputs);
-                (Hit::Slowed { nodes: nodes.clone(), spans: Spans { down: *stops, up: *runs }, stopped: true }, nodes)
+                (
+                    Hit::Slowed {
+                        nodes: nodes.clone(),
+                        spans: Spans { down: *stops, up: *runs },
+                        stopped: true,
+                    },
+                    nodes,
+                )
             }
             What::Cut(cut) => {
                 let (links, nodes) = cut_links(cut, cluster, stream, outputs);
@@ -421,26 +487,52 @@ impl Faults {
             }
             What::Flap { cut, down, up } => {
                 let (links, nodes) = cut_links(cut, cluster, stream, outputs);
-                (Hit::Flapping { links, spans: Spans { down: *down, up: *up }, cut: true, turns: 0 }, nodes)
+                (
+                    Hit::Flapping {
+                        links,
+                        spans: Spans { down: *down, up: *up },
+                        cut: true,
+                        turns: 0,
+                    },
+                    nodes,
+                )
             }
             What::Link { from, to, latency, loss_ppm, duplicate_ppm, reorder_ppm } => {
                 let (links, nodes) = directed(from, to, cluster, stream);
                 let [loss_ppm, duplicate_ppm, reorder_ppm] =
                     [loss_ppm, duplicate_ppm, reorder_ppm].map(|rate| rate.map(|rate| rate.low));
-                (Hit::Weather(links, Weather { latency: *latency, loss_ppm, duplicate_ppm, reorder_ppm }), nodes)
+                (
+                    Hit::Weather(
+                        links,
+                        Weather { latency: *latency, loss_ppm, duplicate_ppm, reorder_ppm },
+                    ),
+                    nodes,
+                )
             }
             What::Messages { from, to, kinds, latency, loss_ppm } => {
                 let (links, nodes) = directed(from, to, cluster, stream);
                 let loss_ppm = loss_ppm.map(|rate| rate.low);
-                (Hit::Messages(links, Chosen { kinds: kinds.clone(), latency: *latency, loss_ppm }), nodes)
+                (
+                    Hit::Messages(
+                        links,
+                        Chosen { kinds: kinds.clone(), latency: *latency, loss_ppm },
+                    ),
+                    nodes,
+                )
             }
             What::Message { from, to, kind, skip, fate } => {
                 let (links, nodes) = directed(from, to, cluster, stream);
                 let trap = Trap { kind: kind.clone(), skip: skip.low, fate: *fate };
-                outputs.actions.extend(links.into_iter().map(|(from, to)| Action::Trap { from, to, trap: trap.clone() }));
+                outputs.actions.extend(links.into_iter().map(|(from, to)| Action::Trap {
+                    from,
+                    to,
+                    trap: trap.clone(),
+                }));
                 (Hit::Nothing, nodes)
             }
-            What::QuietHealing(_) | What::LightSnapshots { .. } => (Hit::Nothing, cluster.ids().collect()),
+            What::QuietHealing(_) | What::LightSnapshots { .. } => {
+                (Hit::Nothing, cluster.ids().collect())
+            }
             What::Bandwidth { from, to, bytes_per_second } => {
                 let (links, nodes) = directed(from, to, cluster, stream);
                 (Hit::Bandwidth(links, bytes_per_second.low), nodes)
@@ -452,8 +544,11 @@ impl Faults {
             What::Reset { from, to } => {
                 let (links, nodes) = directed(from, to, cluster, stream);
                 // A connection carries both directions, but `All` to `All` names both links.
-                let pairs: BTreeSet<_> = links.iter().map(|&(from, to)| (from.min(to), from.max(to))).collect();
-                outputs.actions.extend(pairs.into_iter().map(|(one, other)| Action::Reset { one, other }));
+                let pairs: BTreeSet<_> =
+                    links.iter().map(|&(from, to)| (from.min(to), from.max(to))).collect();
+                outputs
+                    .actions
+                    .extend(pairs.into_iter().map(|(one, other)| Action::Reset { one, other }));
                 (Hit::Nothing, nodes)
             }
             What::SlowFsync { who, fsync } => {
@@ -466,28 +561,52 @@ impl Faults {
             }
             What::DiskErrors { who, on, error, times } => {
                 let (on, error) = (disks::kinds(on), disks::failure(*error));
-                let disk = DiskFault::Errors { on, error, times: times.map(|times| times.low), outside_atlas };
+                let disk = DiskFault::Errors {
+                    on,
+                    error,
+                    times: times.map(|times| times.low),
+                    outside_atlas,
+                };
                 inflict((i, fault), hit(who), disk, outputs)
             }
-            What::FullDisk { who, free } => inflict((i, fault), hit(who), DiskFault::Full { free_bytes: free.low }, outputs),
-            What::LyingFsync(who) => inflict((i, fault), hit(who), DiskFault::Lying { outside_atlas }, outputs),
+            What::FullDisk { who, free } => {
+                inflict((i, fault), hit(who), DiskFault::Full { free_bytes: free.low }, outputs)
+            }
+            What::LyingFsync(who) => {
+                inflict((i, fault), hit(who), DiskFault::Lying { outside_atlas }, outputs)
+            }
             What::BitRot { who, bits, within_ppm } => {
                 let within_ppm = (within_ppm.low, within_ppm.high);
-                let disk = DiskFault::Rot { key: fault.key(), bits: bits.low, within_ppm, outside_atlas };
+                let disk =
+                    DiskFault::Rot { key: fault.key(), bits: bits.low, within_ppm, outside_atlas };
                 let (_, nodes) = inflict((i, fault), hit(who), disk, outputs);
                 (Hit::Nothing, nodes)
             }
             What::RotAt { who, bits, segment, entry } => {
                 let nodes = hit(who);
-                let places = [segment.map(|nth| RotPlace::Segment(nth.low)), entry.map(|index| RotPlace::Entry(index.low))];
-                for (node, place) in nodes.iter().flat_map(|node| places.into_iter().flatten().map(|place| (*node, place))) {
+                let places = [
+                    segment.map(|nth| RotPlace::Segment(nth.low)),
+                    entry.map(|index| RotPlace::Entry(index.low)),
+                ];
+                for (node, place) in nodes
+                    .iter()
+                    .flat_map(|node| places.into_iter().flatten().map(|place| (*node, place)))
+                {
                     let (key, bits) = (fault.key(), bits.low);
-                    outputs.actions.push(Action::Rot { node, fault: i, key, bits, place, outside_atlas });
+                    outputs.actions.push(Action::Rot {
+                        node,
+                        fault: i,
+                        key,
+                        bits,
+                        place,
+                        outside_atlas,
+                    });
                 }
                 (Hit::Nothing, nodes)
             }
             What::Misdirect { who, reads, writes } => {
-                let disk = DiskFault::Misdirect { reads: reads.low, writes: writes.low, outside_atlas };
+                let disk =
+                    DiskFault::Misdirect { reads: reads.low, writes: writes.low, outside_atlas };
                 inflict((i, fault), hit(who), disk, outputs)
             }
             What::WipeDisk(who) | What::Renew(who) => {
@@ -495,12 +614,16 @@ impl Faults {
                 for &node in &nodes {
                     self.take_down(vec![node], Action::PowerLoss, outputs);
                     inflict((i, fault), vec![node], DiskFault::Wipe, outputs);
-                    outputs.actions.extend(matches!(what, What::Renew(_)).then_some(Action::Renew(node)));
+                    outputs
+                        .actions
+                        .extend(matches!(what, What::Renew(_)).then_some(Action::Renew(node)));
                 }
                 (Hit::Down(nodes.clone()), nodes)
             }
             What::LoseTail(who) => self.slip(i, hit(who), &Slip::LostTail, outputs),
-            What::RestoreBackup { who, age } => self.slip(i, hit(who), &Slip::Backup(age.low), outputs),
+            What::RestoreBackup { who, age } => {
+                self.slip(i, hit(who), &Slip::Backup(age.low), outputs)
+            }
             What::Reinitialize(who) => self.slip(i, hit(who), &Slip::EmptyFolder, outputs),
             What::FirstMembers { who, voters } => match (hit(who), hit(voters)) {
                 (_, voters) if voters.is_empty() => (Hit::Nothing, voters),
@@ -524,13 +647,19 @@ impl Faults {
                 }
                 (Hit::Nothing, nodes)
             }
-            What::HandOver(_) | What::Members(_) | What::Change { .. } | What::Campaign(_) | What::Snapshot(_) => {
+            What::HandOver(_)
+            | What::Members(_)
+            | What::Change { .. }
+            | What::Campaign(_)
+            | What::Snapshot(_) => {
                 (Hit::Nothing, operators::order(i, what, None, cluster, stream, outputs))
             }
             What::Anything(_) => unreachable!("found {what:?} in a plan, expected a drawn fault"),
             What::Ask { who, order } => {
                 let asked = hit(who);
-                let nodes = asked.into_iter().flat_map(|to| operators::order(i, order, Some(to), cluster, stream, outputs));
+                let nodes = asked
+                    .into_iter()
+                    .flat_map(|to| operators::order(i, order, Some(to), cluster, stream, outputs));
                 (Hit::Nothing, nodes.collect())
             }
             What::Deploy { .. } => (Hit::Nothing, Vec::new()),
@@ -557,16 +686,22 @@ impl Faults {
         self.holds.end(i, &hit);
         match &hit {
             Hit::Down(nodes) => self.let_start(nodes, outputs),
-            Hit::Displaced(nodes) => outputs.actions.push(Action::Life { fault: i, nodes: nodes.clone(), begins: false }),
+            Hit::Displaced(nodes) => {
+                outputs.actions.push(Action::Life { fault: i, nodes: nodes.clone(), begins: false })
+            }
             Hit::Cloned(nodes) => self.swap(i, nodes, &Slip::Original, outputs),
-            Hit::Paused(nodes) | Hit::Slowed { nodes, stopped: true, .. } => self.resume(i, nodes, outputs),
+            Hit::Paused(nodes) | Hit::Slowed { nodes, stopped: true, .. } => {
+                self.resume(i, nodes, outputs)
+            }
             Hit::Suspended(nodes) => {
                 self.recompute(&hit, outputs);
                 self.resume(i, nodes, outputs);
             }
             Hit::Links(links) | Hit::Flapping { links, cut: true, .. } => heal(links, outputs),
             Hit::Storage(nodes) => {
-                outputs.actions.extend(nodes.iter().map(|node| Action::Relieve { node: *node, fault: i }));
+                outputs
+                    .actions
+                    .extend(nodes.iter().map(|node| Action::Relieve { node: *node, fault: i }));
             }
             Hit::Weather(..)
             | Hit::Messages(..)
@@ -575,12 +710,16 @@ impl Faults {
             | Hit::Syncs(..)
             | Hit::Stalled(_)
             | Hit::ClockRate(..) => self.recompute(&hit, outputs),
-            Hit::Flapping { cut: false, .. } | Hit::Slowed { stopped: false, .. } | Hit::Nothing => {}
+            Hit::Flapping { cut: false, .. }
+            | Hit::Slowed { stopped: false, .. }
+            | Hit::Nothing => {}
         }
     }
 
     fn slow_on(&mut self, now_ns: u64, i: u32, outputs: &mut Outputs) {
-        let Some(Active { hit: Hit::Slowed { nodes, spans, stopped }, stream }) = self.active.get_mut(&i) else {
+        let Some(Active { hit: Hit::Slowed { nodes, spans, stopped }, stream }) =
+            self.active.get_mut(&i)
+        else {
             return;
         };
         *stopped = !*stopped;
@@ -592,12 +731,16 @@ impl Faults {
         } else {
             self.resume(i, &nodes, outputs);
         }
-        outputs.alarms.push(Alarm { at_ns: now_ns.saturating_add(turn_ns.max(1)), what: AlarmKind::Flap(i) });
+        outputs
+            .alarms
+            .push(Alarm { at_ns: now_ns.saturating_add(turn_ns.max(1)), what: AlarmKind::Flap(i) });
     }
 
     fn flap(&mut self, now_ns: u64, i: u32, outputs: &mut Outputs) {
         self.slow_on(now_ns, i, outputs);
-        let Some(Active { hit: Hit::Flapping { links, spans, cut, turns }, stream }) = self.active.get_mut(&i) else {
+        let Some(Active { hit: Hit::Flapping { links, spans, cut, turns }, stream }) =
+            self.active.get_mut(&i)
+        else {
             return;
         };
         *cut = !*cut;
@@ -612,19 +755,36 @@ impl Faults {
             heal(links, outputs);
         }
         let turn_ns = stream.between(lasts.low.0, lasts.high.0);
-        outputs.alarms.push(Alarm { at_ns: now_ns.saturating_add(turn_ns.max(1)), what: AlarmKind::Flap(i) });
+        outputs
+            .alarms
+            .push(Alarm { at_ns: now_ns.saturating_add(turn_ns.max(1)), what: AlarmKind::Flap(i) });
     }
 }
 
 /// Outputs the injection of a disk fault, which the atlas may still forbid.
-fn inflict((i, fault): (u32, &Fault), nodes: Vec<u64>, what: DiskFault, outputs: &mut Outputs) -> (Hit, Vec<u64>) {
+fn inflict(
+    (i, fault): (u32, &Fault),
+    nodes: Vec<u64>,
+    what: DiskFault,
+    outputs: &mut Outputs,
+) -> (Hit, Vec<u64>) {
     let outside_atlas = fault.outside_atlas;
-    outputs.actions.extend(nodes.iter().map(|node| Action::Inflict { node: *node, fault: i, what, outside_atlas }));
+    outputs.actions.extend(nodes.iter().map(|node| Action::Inflict {
+        node: *node,
+        fault: i,
+        what,
+        outside_atlas,
+    }));
     (Hit::Storage(nodes.clone()), nodes)
 }
 
 /// Outputs the cuts of links. If there is no link to cut, no node is hit.
-fn cut_links(cut: &Cut, cluster: &Cluster, stream: &mut Stream, outputs: &mut Outputs) -> (Links, Vec<u64>) {
+fn cut_links(
+    cut: &Cut,
+    cluster: &Cluster,
+    stream: &mut Stream,
+    outputs: &mut Outputs,
+) -> (Links, Vec<u64>) {
     let (links, nodes) = links_of(cut, cluster, stream);
     outputs.actions.extend(links.iter().map(|&(from, to)| Action::Cut { from, to }));
     (links, nodes)

@@ -9,7 +9,8 @@ use crate::entropy::Stream;
 use crate::run::cluster::Cluster;
 use crate::scenario::{Target, What};
 
-/// Outputs an operator's requests. Returns the nodes that they name; none if the fault is not an operator's.
+/// Outputs an operator's requests. Returns the nodes that they name; none if the fault is not an
+/// operator's.
 ///
 /// `asked` gets the admin requests that are otherwise meant for leaders.
 pub(super) fn order(
@@ -20,7 +21,8 @@ pub(super) fn order(
     stream: &mut Stream,
     outputs: &mut Outputs,
 ) -> Vec<u64> {
-    let mut give = |to: Option<u64>, order: Order| outputs.actions.push(Action::Order { fault, to, order });
+    let mut give =
+        |to: Option<u64>, order: Order| outputs.actions.push(Action::Order { fault, to, order });
     let mut each = |who: &Target, order: &dyn Fn(u64) -> (Option<u64>, Order)| {
         let nodes = resolve_many(who, cluster, stream);
         nodes.iter().map(|node| order(*node)).for_each(|(to, order)| give(to, order));
@@ -50,7 +52,9 @@ pub(super) fn order(
 
 /// The nodes for each place of a change. `All` leaves out the nodes of the other places.
 fn places(targets: [Option<&Target>; 3], cluster: &Cluster, stream: &mut Stream) -> [Vec<u64>; 3] {
-    let named = |who: Option<&Target>| who.filter(|who| **who != Target::All).map(|who| resolve_many(who, cluster, stream));
+    let named = |who: Option<&Target>| {
+        who.filter(|who| **who != Target::All).map(|who| resolve_many(who, cluster, stream))
+    };
     let mut places = targets.map(named).map(Option::unwrap_or_default);
     if let Some(all) = targets.iter().position(|who| *who == Some(&Target::All)) {
         let named = places.concat();
@@ -60,7 +64,12 @@ fn places(targets: [Option<&Target>; 3], cluster: &Cluster, stream: &mut Stream)
 }
 
 /// Outputs a step in the life of a deployment.
-pub(super) fn life(fault: u32, what: &What, nodes: Vec<u64>, outputs: &mut Outputs) -> (Hit, Vec<u64>) {
+pub(super) fn life(
+    fault: u32,
+    what: &What,
+    nodes: Vec<u64>,
+    outputs: &mut Outputs,
+) -> (Hit, Vec<u64>) {
     if !nodes.is_empty() {
         outputs.actions.push(Action::Life { fault, nodes: nodes.clone(), begins: true });
     }
@@ -68,7 +77,11 @@ pub(super) fn life(fault: u32, what: &What, nodes: Vec<u64>, outputs: &mut Outpu
 }
 
 /// Cuts machines off from the outside, which is the node after the last machine.
-pub(super) fn cut_outside(nodes: Vec<u64>, cluster: &Cluster, outputs: &mut Outputs) -> (Hit, Vec<u64>) {
+pub(super) fn cut_outside(
+    nodes: Vec<u64>,
+    cluster: &Cluster,
+    outputs: &mut Outputs,
+) -> (Hit, Vec<u64>) {
     let outside = cluster.ids().count() as u64 + 1;
     let links = Vec::from_iter(nodes.iter().flat_map(|node| [(*node, outside), (outside, *node)]));
     outputs.actions.extend(links.iter().map(|&(from, to)| Action::Cut { from, to }));

@@ -1,6 +1,7 @@
 //! Faults that stop processes: those that end and start again, are paused, or run in bursts.
 //!
-//! A process may be held by several faults at once. It continues when the last one has ended. A pause ends with its process, too.
+//! A process may be held by several faults at once. It continues when the last one has ended. A
+//! pause ends with its process, too.
 //! Not here: which nodes are hit (`targets`).
 
 use std::collections::BTreeMap;
@@ -10,7 +11,12 @@ use super::{Faults, Hit};
 
 impl Faults {
     /// Ends processes. They stay down until the last fault that holds them has ended.
-    pub(super) fn take_down(&mut self, nodes: Vec<u64>, how: fn(u64) -> Action, outputs: &mut Outputs) -> (Hit, Vec<u64>) {
+    pub(super) fn take_down(
+        &mut self,
+        nodes: Vec<u64>,
+        how: fn(u64) -> Action,
+        outputs: &mut Outputs,
+    ) -> (Hit, Vec<u64>) {
         for &node in &nodes {
             *self.down.entry(node).or_default() += 1;
             outputs.actions.push(how(node));
@@ -19,10 +25,21 @@ impl Faults {
     }
 
     /// Ends processes, whose next start meets an operator error.
-    pub(super) fn slip(&mut self, fault: u32, nodes: Vec<u64>, slip: &Slip, outputs: &mut Outputs) -> (Hit, Vec<u64>) {
-        let how = if matches!(slip, Slip::FirstMembers(_)) { Action::Kill } else { Action::PowerLoss };
+    pub(super) fn slip(
+        &mut self,
+        fault: u32,
+        nodes: Vec<u64>,
+        slip: &Slip,
+        outputs: &mut Outputs,
+    ) -> (Hit, Vec<u64>) {
+        let how =
+            if matches!(slip, Slip::FirstMembers(_)) { Action::Kill } else { Action::PowerLoss };
         let (hit, nodes) = self.take_down(nodes, how, outputs);
-        outputs.actions.extend(nodes.iter().map(|node| Action::Slip { node: *node, fault, slip: slip.clone() }));
+        outputs.actions.extend(nodes.iter().map(|node| Action::Slip {
+            node: *node,
+            fault,
+            slip: slip.clone(),
+        }));
         (hit, nodes)
     }
 
@@ -38,7 +55,8 @@ impl Faults {
         outputs.actions.extend(free.map(|node| Action::Start(*node)));
     }
 
-    /// Ends the pauses of a node that starts a new process. Returns the rate of its clock, if that stood still.
+    /// Ends the pauses of a node that starts a new process. Returns the rate of its clock, if that
+    /// stood still.
     pub(crate) fn starts(&mut self, node: u64) -> Option<u32> {
         let was_suspended = self.is_suspended(node);
         self.paused.remove(&node);
@@ -46,7 +64,9 @@ impl Faults {
     }
 
     pub(super) fn is_suspended(&self, node: u64) -> bool {
-        let suspends = |i: &u32| self.active.get(i).is_some_and(|active| matches!(active.hit, Hit::Suspended(_)));
+        let suspends = |i: &u32| {
+            self.active.get(i).is_some_and(|active| matches!(active.hit, Hit::Suspended(_)))
+        };
         self.paused.get(&node).is_some_and(|faults| faults.iter().any(suspends))
     }
 
@@ -61,7 +81,11 @@ impl Faults {
     /// Resumes the processes that no other fault pauses.
     pub(super) fn resume(&mut self, i: u32, nodes: &[u64], outputs: &mut Outputs) {
         for &node in nodes {
-            if self.paused.get_mut(&node).is_some_and(|faults| faults.remove(&i) && faults.is_empty()) {
+            if self
+                .paused
+                .get_mut(&node)
+                .is_some_and(|faults| faults.remove(&i) && faults.is_empty())
+            {
                 outputs.actions.push(Action::Resume(node));
             }
         }

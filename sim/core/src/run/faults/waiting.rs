@@ -1,7 +1,7 @@
 //! The faults that wait for events and for disk operations.
 //!
-//! They are indexed, so that an event costs the same, however many faults wait. Not here: the effects of
-//! faults ([`super::Faults`]).
+//! They are indexed, so that an event costs the same, however many faults wait. Not here: the
+//! effects of faults ([`super::Faults`]).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,8 +24,8 @@ pub(super) struct Waiting {
 struct Counter {
     who: Target,
     count: u64,
-    /// Faults that do not count events yet: the start time, the number of events to wait for, and the
-    /// fault. The next one is last.
+    /// Faults that do not count events yet: the start time, the number of events to wait for, and
+    /// the fault. The next one is last.
     later: Vec<(u64, u64, u32)>,
     /// The count at which each fault begins, and the fault.
     due: BTreeSet<(u64, u32)>,
@@ -37,7 +37,9 @@ impl Waiting {
         for (fault, i) in plan.iter().zip(0..) {
             match &fault.when {
                 When::At(at) => _ = waiting.times.insert((at.0, i)),
-                When::On { event, who, nth, after, plus: _ } => waiting.counter(*event, who).later.push((after.0, *nth, i)),
+                When::On { event, who, nth, after, plus: _ } => {
+                    waiting.counter(*event, who).later.push((after.0, *nth, i))
+                }
                 When::DiskOp { nth, .. } => {
                     waiting.disk_ops.insert((*nth, i));
                 }
@@ -49,20 +51,26 @@ impl Waiting {
         waiting
     }
 
-    /// The fault that begins at the alarm of this one. Alarms of one instant ring in a drawn order, and faults of one instant
-    /// begin in the order of the plan.
+    /// The fault that begins at the alarm of this one. Alarms of one instant ring in a drawn order,
+    /// and faults of one instant begin in the order of the plan.
     pub(super) fn first_at_time_of(&mut self, plan: &[Fault], i: u32) -> u32 {
         let Some(When::At(at)) = plan.get(i as usize).map(|fault| &fault.when) else { return i };
         let first = self.times.range((at.0, 0)..=(at.0, u32::MAX)).next().copied();
         first.filter(|first| self.times.remove(first)).map_or(i, |(_, first)| first)
     }
 
-    /// The counter of an event and a target. A linear search is enough, because there are few different targets.
+    /// The counter of an event and a target. A linear search is enough, because there are few
+    /// different targets.
     fn counter(&mut self, event: Event, who: &Target) -> &mut Counter {
         let counters = self.events.entry(event).or_default();
         let at = counters.iter().position(|counter| counter.who == *who).unwrap_or(counters.len());
         if at == counters.len() {
-            counters.push(Counter { who: who.clone(), count: 0, later: Vec::new(), due: BTreeSet::new() });
+            counters.push(Counter {
+                who: who.clone(),
+                count: 0,
+                later: Vec::new(),
+                due: BTreeSet::new(),
+            });
         }
         &mut counters[at]
     }
@@ -72,10 +80,18 @@ impl Waiting {
     }
 
     /// Counts an event at a node. Returns the faults that are due, in the order of the plan.
-    pub(super) fn take_due(&mut self, now_ns: u64, (event, name): (Event, &str), node: u64, cluster: &Cluster) -> Vec<u32> {
+    pub(super) fn take_due(
+        &mut self,
+        now_ns: u64,
+        (event, name): (Event, &str),
+        node: u64,
+        cluster: &Cluster,
+    ) -> Vec<u32> {
         let mut due = Vec::new();
         for counter in self.events.get_mut(&event).into_iter().flatten() {
-            if cluster.fits(&counter.who, node) && !matches!(&counter.who, Target::With(wanted, _) if wanted != name) {
+            if cluster.fits(&counter.who, node)
+                && !matches!(&counter.who, Target::With(wanted, _) if wanted != name)
+            {
                 counter.happened(now_ns, &mut due);
             }
         }
@@ -105,7 +121,8 @@ impl Counter {
             self.due.insert((self.count.saturating_add(nth), i));
         }
         self.count += 1;
-        while let Some((_, i)) = self.due.first().copied().filter(|(count, _)| *count <= self.count) {
+        while let Some((_, i)) = self.due.first().copied().filter(|(count, _)| *count <= self.count)
+        {
             self.due.pop_first();
             due.push(i);
         }
@@ -124,20 +141,28 @@ mod tests {
         let who = if who == 0 { Target::All } else { Target::Node(who) };
         let event = if event { Event::Append } else { Event::Commit };
         let when = When::On { event, who, nth, after: Nanos(after), plus: Nanos(0) };
-        Fault { id: String::new(), when, ends: Ends::WithPhase, outside_atlas: false, what: What::Kill(Target::Any) }
+        Fault {
+            id: String::new(),
+            when,
+            ends: Ends::WithPhase,
+            outside_atlas: false,
+            what: What::Kill(Target::Any),
+        }
     }
 
     proptest! {
         #![proptest_config(squall_effort::cases(256))]
 
-        /// Compares the index with its definition: each fault counts alone, from its own start time.
+        /// Compares the index with its definition: each fault counts alone, from its own start
+        /// time.
         #[test]
         fn faults_are_due_as_if_each_counted_for_itself(
             faults in prop::collection::vec((any::<bool>(), 0..4_u64, 1..6_u64, 0..30_u64), 0..12),
             events in prop::collection::vec((any::<bool>(), 1..4_u64, 0..3_u64), 0..60),
         ) {
             let plan: Vec<Fault> = faults.into_iter().map(fault).collect();
-            let (mut waiting, mut counted, mut now_ns) = (Waiting::new(&plan), vec![0; plan.len()], 0);
+            let (mut waiting, mut counted, mut now_ns) =
+                (Waiting::new(&plan), vec![0; plan.len()], 0);
             let cluster = Cluster::new(3);
             for (event, node, later_ns) in events {
                 now_ns += later_ns;

@@ -12,9 +12,12 @@ use crate::run::account::{Account, NO_ANSWER, SERVES_WITHIN};
 use crate::run::{Ending, Run};
 use crate::scenario::{Expect, Mark};
 use crate::system::kind::OF_ROLES;
-use crate::system::{Caught, Cause, HISTORY, Hooks, Judging, Symptom, System, WrongAnswer, name_of};
+use crate::system::{
+    Caught, Cause, HISTORY, Hooks, Judging, Symptom, System, WrongAnswer, name_of,
+};
 
-/// Up to this many operations in flight on one key, a search may explore as many configurations as the options say.
+/// Up to this many operations in flight on one key, a search may explore as many configurations as
+/// the options say.
 const IN_FLIGHT: u64 = 64;
 
 /// The key of [`Outcome::inexpressible`] for a run in which a user's state machine had bare nodes.
@@ -60,7 +63,8 @@ pub struct Outcome {
     pub inexpressible: BTreeMap<&'static str, u64>,
     /// Marks that were reached.
     pub marks: BTreeMap<Mark, u64>,
-    /// The clients' history in the subject's format, if [`Options::history`](crate::run::Options::history) asks for it.
+    /// The clients' history in the subject's format, if
+    /// [`Options::history`](crate::run::Options::history) asks for it.
     pub history: Option<String>,
 }
 
@@ -83,7 +87,11 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         let unavailable = matches!(self.ended, Some(Ending::Unavailable));
         let caught = match self.ended.take() {
             Some(Ending::Violated(caught)) => Some(caught),
-            _ => self.arena.final_violation().map(|violation| Caught::by("driver", violation)).or_else(|| self.judge_at_end()),
+            _ => self
+                .arena
+                .final_violation()
+                .map(|violation| Caught::by("driver", violation))
+                .or_else(|| self.judge_at_end()),
         };
         let (violation, cause) = caught.map(|caught| (caught.violation, caught.cause)).unzip();
         let mut inexpressible = self.arena.inexpressible();
@@ -110,14 +118,23 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             suppressed: self.sight().disks.suppressed().clone(),
             inexpressible,
             marks: self.sight().marks.counts().clone(),
-            history: self.options.history.then(|| self.system.history_text(&self.judge, &self.clients)).flatten(),
+            history: self
+                .options
+                .history
+                .then(|| self.system.history_text(&self.judge, &self.clients))
+                .flatten(),
         };
         Finished { account: self.account(&outcome), outcome, cause, wrong_at_ns: self.wrong_at_ns }
     }
 
     fn account(&self, outcome: &Outcome) -> Account {
         let (kind, mut account) = (self.system.system_kind(), Account::default());
-        let answers = self.clients.history().iter().filter(|it| matches!(it.outcome, history::Outcome::Ok(_))).count() as u64;
+        let answers = self
+            .clients
+            .history()
+            .iter()
+            .filter(|it| matches!(it.outcome, history::Outcome::Ok(_)))
+            .count() as u64;
         account.excused = self.sight().excuses.counts();
         account.count("answers", answers);
         if kind.row().properties.contains(&Property::LogMatching) {
@@ -157,20 +174,29 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
 
     /// Gives a violation of the clients' history its cause.
     #[cold]
-    pub(in crate::run) fn in_history(&mut self, WrongAnswer { violation, at_ns, call }: WrongAnswer) -> Box<Caught> {
+    pub(in crate::run) fn in_history(
+        &mut self,
+        WrongAnswer { violation, at_ns, call }: WrongAnswer,
+    ) -> Box<Caught> {
         self.wrong_at_ns = at_ns;
         let is_wrong = violation.property == Property::Linearizability;
         let named = call.map(|operation| Symptom::WrongAnswerTo { operation, by: None });
-        Caught::by(HISTORY, violation).showing(named.or_else(|| self.answer_at(at_ns?)).filter(|_| is_wrong))
+        Caught::by(HISTORY, violation)
+            .showing(named.or_else(|| self.answer_at(at_ns?)).filter(|_| is_wrong))
     }
 
-    /// Describes the answer that a client of the run has got at a time. Without a model that tells reads from writes, the
-    /// operation is named.
+    /// Describes the answer that a client of the run has got at a time. Without a model that tells
+    /// reads from writes, the operation is named.
     fn answer_at(&self, at_ns: u64) -> Option<Symptom> {
-        let mut ended = self.clients.history().iter().filter(|operation| operation.returned_at == at_ns);
-        let input = &ended.find(|operation| matches!(operation.outcome, history::Outcome::Ok(_)))?.input;
+        let mut ended =
+            self.clients.history().iter().filter(|operation| operation.returned_at == at_ns);
+        let input =
+            &ended.find(|operation| matches!(operation.outcome, history::Outcome::Ok(_)))?.input;
         let operation = match self.system.spec() {
-            Some(model) => if model.is_read_only(Call { input, output: None }) { "a read" } else { "a write" }.to_owned(),
+            Some(model) => {
+                if model.is_read_only(Call { input, output: None }) { "a read" } else { "a write" }
+                    .to_owned()
+            }
             None => name_of(&self.system.operation_words(input, None))?,
         };
         Some(Symptom::WrongAnswerTo { operation, by: self.sight().answerers.at(at_ns) })
@@ -188,7 +214,11 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
     /// Judges the clients' history so far.
     pub(in crate::run) fn judge_history(&self) -> Option<WrongAnswer> {
         match self.system.spec() {
-            Some(model) => search(&model, self.clients.history().iter().cloned().collect(), self.options.search_max),
+            Some(model) => search(
+                &model,
+                self.clients.history().iter().cloned().collect(),
+                self.options.search_max,
+            ),
             None => self.system.judge_history(&self.judge, &self.clients),
         }
     }
@@ -196,11 +226,18 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
 
 /// Searches a history for an admin request that a model allows.
 #[doc(hidden)]
-pub fn search<M: Model>(model: &M, operations: Vec<Operation<M::Input, M::Output>>, search_max: u64) -> Option<WrongAnswer> {
+pub fn search<M: Model>(
+    model: &M,
+    operations: Vec<Operation<M::Input, M::Output>>,
+    search_max: u64,
+) -> Option<WrongAnswer> {
     let history = match History::new(operations) {
         Ok(history) => history,
         Err(error) => {
-            return Some(WrongAnswer::new(Violation::new(Property::GaveUp, format!("the history is no history: {error}")), None));
+            return Some(WrongAnswer::new(
+                Violation::new(Property::GaveUp, format!("the history is no history: {error}")),
+                None,
+            ));
         }
     };
     let configurations = affordable(search_max, in_flight_max(model, &history));
@@ -209,21 +246,26 @@ pub fn search<M: Model>(model: &M, operations: Vec<Operation<M::Input, M::Output
         Linearizability::Ok(_) => None,
         Linearizability::Illegal(illegal) => {
             let explanation = linearizability::explain(model, &history, &illegal, limits);
-            let violation = Violation::new(Property::Linearizability, explanation.text(model, &history));
+            let violation =
+                Violation::new(Property::Linearizability, explanation.text(model, &history));
             Some(WrongAnswer::new(violation, Some(explanation.died_at)))
         }
         Linearizability::Unknown { limit, .. } => {
-            let advice = "a history with fewer operations at once on each key, by fewer clients or more keys, can be judged";
+            let advice = "a history with fewer operations at once on each key, by fewer clients or \
+                          more keys, can be judged";
             Some(WrongAnswer::new(
-                Violation::new(Property::GaveUp, format!("linearizability: {limit} and no verdict; {advice}")),
+                Violation::new(
+                    Property::GaveUp,
+                    format!("linearizability: {limit} and no verdict; {advice}"),
+                ),
                 None,
             ))
         }
     }
 }
 
-/// The number of configurations that a search may explore. Each one costs a try for every operation in flight, and each
-/// try costs a set of all of them.
+/// The number of configurations that a search may explore. Each one costs a try for every operation
+/// in flight, and each try costs a set of all of them.
 fn affordable(search_max: u64, in_flight: u64) -> u64 {
     search_max / in_flight.pow(2).div_ceil(IN_FLIGHT.pow(2)).max(1)
 }

@@ -1,16 +1,21 @@
-//! The liveness phase: heals the cluster, picks the nodes that must make progress, and checks that they do.
+//! The liveness phase: heals the cluster, picks the nodes that must make progress, and checks that
+//! they do.
 //!
-//! Temporary faults end everywhere. Permanent faults remain only outside the *healthy quorum*, the set of nodes that an oracle picks
-//! ([`crate::run::phases::clique`]). Inside the healthy quorum everything is healed. Each system states its own demands.
+//! Temporary faults end everywhere. Permanent faults remain only outside the *healthy quorum*, the
+//! set of nodes that an oracle picks ([`crate::run::phases::clique`]). Inside the healthy quorum
+//! everything is healed. Each system states its own demands.
 //!
-//! The time limit is [`settle_election_timeouts`](Plan::settle_election_timeouts). Its unit is the largest election timeout T on true
-//! clocks, and the healthy quorum's clocks are true now. A leader that cannot serve steps down within 2 T: a whole T without answers,
-//! noticed with the next heartbeat. Leader stickiness ends within T. The lowest priority waits 3 T longer. Clients that back off ask
-//! again within 11 T (eight times 400 ms at 300 ms). A leader needs 2 T to commit and to bring all replicas up to date. The rest is
-//! for elections: with 40 T these are 21 rounds, and each one elects a leader with a probability of more than a half.
+//! The time limit is [`settle_election_timeouts`](Plan::settle_election_timeouts). Its unit is the
+//! largest election timeout T on true clocks, and the healthy quorum's clocks are true now. A
+//! leader that cannot serve steps down within 2 T: a whole T without answers, noticed with the next
+//! heartbeat. Leader stickiness ends within T. The lowest priority waits 3 T longer. Clients that
+//! back off ask again within 11 T (eight times 400 ms at 300 ms). A leader needs 2 T to commit and
+//! to bring all replicas up to date. The rest is for elections: with 40 T these are 21 rounds, and
+//! each one elects a leader with a probability of more than a half.
 //!
-//! The second half of that time is quiet: clients begin no operations, no late duplicates are sent, and nothing from
-//! the safety phase is still in flight. Without such a pause the replicas of a busy cluster are never equal.
+//! The second half of that time is quiet: clients begin no operations, no late duplicates are sent,
+//! and nothing from the safety phase is still in flight. Without such a pause the replicas of a
+//! busy cluster are never equal.
 //!
 //! Not here: the report of a failure ([`squall_checkers::liveness`]).
 
@@ -35,7 +40,8 @@ use crate::world::ClientId;
 #[derive(Clone, Debug)]
 #[doc(hidden)]
 pub struct Healing {
-    /// The nodes that must make progress, in ascending order. Before the healing these are all nodes.
+    /// The nodes that must make progress, in ascending order. Before the healing these are all
+    /// nodes.
     pub quorum: Vec<NodeId>,
     /// The end of the safety phase.
     pub at_ns: u64,
@@ -49,13 +55,19 @@ pub struct Healing {
 
 impl Healing {
     pub fn new(nodes: u64) -> Self {
-        Self { quorum: (1..=nodes).map(NodeId).collect(), at_ns: 0, progress: 0, quiet_at_ns: u64::MAX, quiet: None }
+        Self {
+            quorum: (1..=nodes).map(NodeId).collect(),
+            at_ns: 0,
+            progress: 0,
+            quiet_at_ns: u64::MAX,
+            quiet: None,
+        }
     }
 }
 
 impl<S: System, A: Arena<S::Process>> Run<S, A> {
-    /// Ends every temporary fault, picks the healthy quorum, and removes the bad conditions that the healthy quorum had from the
-    /// start.
+    /// Ends every temporary fault, picks the healthy quorum, and removes the bad conditions that
+    /// the healthy quorum had from the start.
     pub(in crate::run) fn heal(&mut self, observer: &mut Watcher<'_, S>) {
         let mut outputs = Outputs::default();
         self.faults.heal(&mut outputs);
@@ -76,7 +88,11 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         self.calm_down(observer);
         self.dismiss_clients(observer);
         (self.phase, self.healing.progress) = (Phase::Healed, self.ask(Hooks::progress));
-        self.wake(now_ns + half_ns.min(WORK_AFTER_HEALING * timeout_ns), AlarmToken::WorkEnds, observer);
+        self.wake(
+            now_ns + half_ns.min(WORK_AFTER_HEALING * timeout_ns),
+            AlarmToken::WorkEnds,
+            observer,
+        );
         self.wake(now_ns + timeout_ns, AlarmToken::Poll, observer);
     }
 
@@ -84,24 +100,35 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
     fn dismiss_clients(&mut self, observer: &mut Watcher<'_, S>) {
         let Some(quiet) = self.healing.quiet else { return };
         for at in 0..self.plan.clients.len() {
-            if quiet == Quiet::NoRequests || self.plan.clients[at].operations.iter().any(|operation| operation.op != Op::Get) {
+            if quiet == Quiet::NoRequests
+                || self.plan.clients[at].operations.iter().any(|operation| operation.op != Op::Get)
+            {
                 self.with_client(at, observer, Client::close);
             }
         }
     }
 
     fn mark_quorum(&mut self) {
-        let leader_outside = self.sight().cluster.leader().is_some_and(|leader| !self.healing.quorum.contains(&NodeId(leader)));
+        let leader_outside = self
+            .sight()
+            .cluster
+            .leader()
+            .is_some_and(|leader| !self.healing.quorum.contains(&NodeId(leader)));
         let is_smaller = (self.healing.quorum.len() as u64) < self.plan.nodes;
         let marks = &mut self.sight_mut().marks;
         marks.hit_if(is_smaller, Mark::CoreSmallerThanCluster);
         marks.hit_if(leader_outside, Mark::LeaderOutsideCore);
     }
 
-    /// Makes clocks true and resets links to the baseline, except for effects of faults in force outside the healthy quorum.
+    /// Makes clocks true and resets links to the baseline, except for effects of faults in force
+    /// outside the healthy quorum.
     fn calm_down(&mut self, observer: &mut Watcher<'_, S>) {
         let network = settings::calm(&self.plan.network);
-        self.faults.calm_down(Calm { network, fsync: self.plan.disk.fsync, rates_ppm: BTreeMap::new() });
+        self.faults.calm_down(Calm {
+            network,
+            fsync: self.plan.disk.fsync,
+            rates_ppm: BTreeMap::new(),
+        });
         let both = &mut Both::of(&mut self.judge, observer);
         for from in (1..=self.plan.nodes).map(NodeId) {
             let in_quorum = self.healing.quorum.contains(&from);
@@ -137,7 +164,11 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         if self.propose(Proposal::StopClients, observer) {
             self.phase = Phase::Draining;
         } else {
-            self.wake(self.arena.now() + self.plan.engine.election_timeout.high.0, AlarmToken::WorkEnds, observer);
+            self.wake(
+                self.arena.now() + self.plan.engine.election_timeout.high.0,
+                AlarmToken::WorkEnds,
+                observer,
+            );
         }
     }
 
@@ -146,14 +177,23 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         let (hooks, mut cx) = self.lend(observer);
         let Standing { verdict, unmet, is_overdue } = hooks.standing(&mut cx);
         match verdict {
-            Ok(()) if self.phase == Phase::Draining && self.propose(Proposal::End { is_overdue }, observer) => {
+            Ok(())
+                if self.phase == Phase::Draining
+                    && self.propose(Proposal::End { is_overdue }, observer) =>
+            {
                 self.ended.get_or_insert(Ending::Settled);
             }
             Err(violation) if is_overdue => {
                 let violation = self.ask(|_, cx| cx.with_states(violation));
-                self.ended.get_or_insert(Ending::Violated(Caught::by("settling", violation).showing(unmet.map(Symptom::Unmet))));
+                self.ended.get_or_insert(Ending::Violated(
+                    Caught::by("settling", violation).showing(unmet.map(Symptom::Unmet)),
+                ));
             }
-            _ => self.wake(self.arena.now() + self.plan.engine.election_timeout.high.0 / 2, AlarmToken::Poll, observer),
+            _ => self.wake(
+                self.arena.now() + self.plan.engine.election_timeout.high.0 / 2,
+                AlarmToken::Poll,
+                observer,
+            ),
         }
     }
 }

@@ -1,5 +1,5 @@
-//! The phases of a run: faults happen ([`safety`]), the healed cluster must make progress ([`liveness`]), the
-//! run is judged ([`finish`]).
+//! The phases of a run: faults happen ([`safety`]), the healed cluster must make progress
+//! ([`liveness`]), the run is judged ([`finish`]).
 //!
 //! Not here: the faults themselves ([`super::faults`]).
 

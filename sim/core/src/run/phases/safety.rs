@@ -1,6 +1,7 @@
 //! The safety phase: carries out the actions of faults in the arena.
 //!
-//! Not here: the times and targets of faults ([`crate::run::faults`]), and the healing ([`super::liveness`]).
+//! Not here: the times and targets of faults ([`crate::run::faults`]), and the healing
+//! ([`super::liveness`]).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,7 +24,13 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         }
         let mut outputs = Outputs::default();
         for (event, node) in std::mem::take(&mut self.judge.sight_mut().happened) {
-            self.faults.on_named_event(self.arena.now(), event, node, &self.judge.sight().cluster, &mut outputs);
+            self.faults.on_named_event(
+                self.arena.now(),
+                event,
+                node,
+                &self.judge.sight().cluster,
+                &mut outputs,
+            );
         }
         self.inject(outputs, observer);
     }
@@ -54,28 +61,37 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             return;
         };
         self.notify(Notice::FaultBegins(&fault.what, nodes), observer);
-        // A disk fault reports its own effect when it is injected, and an admin request when it is answered.
+        // A disk fault reports its own effect when it is injected, and an admin request when it is
+        // answered.
         if !matches!(fault.what.family(), Family::Storage | Family::Operator) {
             self.tried.note(i, true);
         }
         if let What::QuietHealing(quiet) = fault.what {
             self.healing.quiet = self.healing.quiet.max(Some(quiet));
-        } else if fault.what.family() != Family::Clock && !matches!(fault.what, What::LightSnapshots { .. }) {
+        } else if fault.what.family() != Family::Clock
+            && !matches!(fault.what, What::LightSnapshots { .. })
+        {
             self.judge.sight_mut().marks.fault_began();
         }
         let hits_leader = leader.is_some_and(|leader| nodes.contains(&leader));
         let marks = &mut self.judge.sight_mut().marks;
         let (What::Cut(cut) | What::Flap { cut, .. }) = &fault.what else { return };
-        marks.hit_if(hits_leader && self.clients.totals().writes_in_flight > 0, Mark::LeaderCutWhileClientsWrote);
+        marks.hit_if(
+            hits_leader && self.clients.totals().writes_in_flight > 0,
+            Mark::LeaderCutWhileClientsWrote,
+        );
         let Some(leader) = leader else { return };
         let links = self.faults.cut_by(i);
         match cut {
             Cut::OneWay { .. } => {
-                let is_one_way = |&(from, to): &(u64, u64)| [from, to].contains(&leader) && !links.contains(&(to, from));
+                let is_one_way = |&(from, to): &(u64, u64)| {
+                    [from, to].contains(&leader) && !links.contains(&(to, from))
+                };
                 marks.hit_if(links.iter().any(is_one_way), Mark::OneWayCutOfLeader);
             }
             Cut::Split { .. } | Cut::Groups(_) => {
-                let with_leader = plan.nodes - links.iter().filter(|(from, _)| *from == leader).count() as u64;
+                let with_leader =
+                    plan.nodes - links.iter().filter(|(from, _)| *from == leader).count() as u64;
                 marks.hit_if(with_leader * 2 < plan.nodes, Mark::MinorityPartition);
                 marks.hit_if(with_leader * 2 > plan.nodes, Mark::MajorityPartition);
             }
@@ -86,19 +102,35 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
     /// Passes an action to the system or to the arena.
     fn act(&mut self, action: &Action, observer: &mut Watcher<'_, S>) {
         let of_system = match *action {
-            Action::Order { fault, to, ref order } => SystemAction::AdminRequest { fault, to, order },
-            Action::Slip { fault, node, ref slip } => SystemAction::OperatorError { fault, node, error: slip },
+            Action::Order { fault, to, ref order } => {
+                SystemAction::AdminRequest { fault, to, order }
+            }
+            Action::Slip { fault, node, ref slip } => {
+                SystemAction::OperatorError { fault, node, error: slip }
+            }
             Action::Renew(node) => SystemAction::Renew(node),
             Action::Rot { node, fault, key, bits, place, outside_atlas } => {
                 SystemAction::Rot(Rot { node, fault, key, bits, place, outside_atlas })
             }
-            Action::Life { fault, ref nodes, begins } => SystemAction::Deployment { fault, nodes, begins },
-            Action::Inflict { fault, node, what: DiskFault::Wipe, .. } if S::EMPTIES_DISKS => SystemAction::Wipe { fault, node },
-            Action::ClockJump { node, by_ns } if S::HAS_WALL_CLOCK => SystemAction::WallClockJump { node, by_ns },
+            Action::Life { fault, ref nodes, begins } => {
+                SystemAction::Deployment { fault, nodes, begins }
+            }
+            Action::Inflict { fault, node, what: DiskFault::Wipe, .. } if S::EMPTIES_DISKS => {
+                SystemAction::Wipe { fault, node }
+            }
+            Action::ClockJump { node, by_ns } if S::HAS_WALL_CLOCK => {
+                SystemAction::WallClockJump { node, by_ns }
+            }
 
-            Action::Kill(node) => return self.act_on_arena(ArenaAction::Kill(node), action, observer),
-            Action::PowerLoss(node) => return self.act_on_arena(ArenaAction::PowerLoss(node), action, observer),
-            Action::Reset { one, other } => return self.act_on_arena(ArenaAction::Reset(one, other), action, observer),
+            Action::Kill(node) => {
+                return self.act_on_arena(ArenaAction::Kill(node), action, observer);
+            }
+            Action::PowerLoss(node) => {
+                return self.act_on_arena(ArenaAction::PowerLoss(node), action, observer);
+            }
+            Action::Reset { one, other } => {
+                return self.act_on_arena(ArenaAction::Reset(one, other), action, observer);
+            }
             Action::Start(_)
             | Action::Pause(_)
             | Action::Resume(_)
@@ -112,10 +144,16 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             | Action::Relieve { .. }
             | Action::DecideCrash { .. }
             | Action::ClockRate { .. }
-            | Action::ClockJump { .. } => return self.act_on_arena(ArenaAction::Other, action, observer),
+            | Action::ClockJump { .. } => {
+                return self.act_on_arena(ArenaAction::Other, action, observer);
+            }
 
             #[expect(deprecated, reason = "they stay for those who name them")]
-            Action::Campaign(_) | Action::HandOver(_) | Action::Members { .. } | Action::Change { .. } | Action::Snapshot(_) => {
+            Action::Campaign(_)
+            | Action::HandOver(_)
+            | Action::Members { .. }
+            | Action::Change { .. }
+            | Action::Snapshot(_) => {
                 unreachable!("found {action:?}, expected `Action::Order`")
             }
         };
@@ -143,7 +181,9 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             Action::LinkFaults { from, to, ref faults } => {
                 arena.set_link_faults(NodeId(from), NodeId(to), faults.clone(), both);
             }
-            Action::Trap { from, to, ref trap } => arena.add_trap(NodeId(from), NodeId(to), trap.clone()),
+            Action::Trap { from, to, ref trap } => {
+                arena.add_trap(NodeId(from), NodeId(to), trap.clone())
+            }
             Action::Reset { one, other } => {
                 let took_effect = arena.reset(NodeId(one), NodeId(other), both);
                 let leader = self.judge.sight().cluster.leader();
@@ -181,12 +221,24 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
 
 /// Totals of the faults.
 impl<S: System, A: Arena<S::Process>> Run<S, A> {
-    /// The number of faults that took effect so far, by kind. Admin requests count unless they were refused or reached nobody.
+    /// The number of faults that took effect so far, by kind. Admin requests count unless they were
+    /// refused or reached nobody.
     pub(in crate::run) fn faults_that_took_effect(&self) -> BTreeMap<String, u64> {
         let mut counts = self.faults.took_effect().clone();
-        for (fault, i) in self.plan.faults.iter().zip(0..).filter(|(fault, _)| fault.what.family() == Family::Operator) {
-            *counts.entry(fault.what.kind()).or_default() += u64::from(self.tried().get(&i) == Some(&true));
+        for (fault, i) in self
+            .plan
+            .faults
+            .iter()
+            .zip(0..)
+            .filter(|(fault, _)| fault.what.family() == Family::Operator)
+        {
+            *counts.entry(fault.what.kind()).or_default() +=
+                u64::from(self.tried().get(&i) == Some(&true));
         }
-        counts.into_iter().filter(|(_, count)| *count > 0).map(|(kind, count)| (kind.to_owned(), count)).collect()
+        counts
+            .into_iter()
+            .filter(|(_, count)| *count > 0)
+            .map(|(kind, count)| (kind.to_owned(), count))
+            .collect()
     }
 }

@@ -1,8 +1,9 @@
 //! The supervisor: restarts nodes that halted, as service managers do.
 //!
-//! A node that halts after a disk fault does the right thing. The supervisor restarts it after a drawn delay, which doubles each
-//! time until the node stays up. A node that a fault holds down is left to that fault. At the end of the safety phase every
-//! halted node with intact media is restarted at once, because nothing is wrong with its disk any more.
+//! A node that halts after a disk fault does the right thing. The supervisor restarts it after a
+//! drawn delay, which doubles each time until the node stays up. A node that a fault holds down is
+//! left to that fault. At the end of the safety phase every halted node with intact media is
+//! restarted at once, because nothing is wrong with its disk any more.
 //!
 //! Not here: the judgement of a halt ([`fault_model::checks`]).
 
@@ -43,7 +44,8 @@ impl Supervisor {
     pub fn delay_ns(&mut self, node: u64) -> u64 {
         let (halts, doublings) = self.halts.entry(node).or_default();
         *halts += 1;
-        let delay_ns = between(mix(self.key, node, *halts, 0, 0), DELAY_NS.0, DELAY_NS.1) << *doublings;
+        let delay_ns =
+            between(mix(self.key, node, *halts, 0, 0), DELAY_NS.0, DELAY_NS.1) << *doublings;
         *doublings = (*doublings + 1).min(DOUBLINGS_MAX);
         delay_ns
     }
@@ -82,7 +84,9 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             return;
         }
         let kind = self.system.system_kind();
-        if let Err(violation) = self.ask(|hooks, cx| fault_model::checks::halt(cx, hooks, kind, gave_up)) {
+        if let Err(violation) =
+            self.ask(|hooks, cx| fault_model::checks::halt(cx, hooks, kind, gave_up))
+        {
             return self.fail("halts", violation);
         }
         self.lend(observer).1.restart_later(NodeId(gave_up.node));
@@ -111,9 +115,20 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
     }
 
     /// Handles a disk operation that is about to complete and that a fault waits for.
-    pub(in crate::run) fn at_disk_op(&mut self, node: NodeId, nth: u64, observer: &mut Watcher<'_, S>) {
+    pub(in crate::run) fn at_disk_op(
+        &mut self,
+        node: NodeId,
+        nth: u64,
+        observer: &mut Watcher<'_, S>,
+    ) {
         let mut outputs = Outputs::default();
-        self.faults.on_disk_op(self.arena.now(), node.0, nth, &self.judge.sight().cluster, &mut outputs);
+        self.faults.on_disk_op(
+            self.arena.now(),
+            node.0,
+            nth,
+            &self.judge.sight().cluster,
+            &mut outputs,
+        );
         let struck = !outputs.began.is_empty();
         let power = self.judge.sight().disks.power_losses();
         self.inject(outputs, observer);
@@ -132,7 +147,10 @@ mod tests {
         let mut supervisor = Supervisor::new(Entropy::new(7));
         let delays: Vec<u64> = (0..6).map(|_| supervisor.delay_ns(3)).collect();
         for (delay, doublings) in delays.iter().zip([0, 1, 2, 3, 3, 3]) {
-            assert!((DELAY_NS.0 << doublings..=DELAY_NS.1 << doublings).contains(delay), "{delays:?}");
+            assert!(
+                (DELAY_NS.0 << doublings..=DELAY_NS.1 << doublings).contains(delay),
+                "{delays:?}"
+            );
         }
         assert!(supervisor.came_up(3) && !supervisor.came_up(3) && !supervisor.came_up(1));
         assert!(supervisor.delay_ns(3) <= DELAY_NS.1);

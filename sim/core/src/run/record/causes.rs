@@ -1,10 +1,12 @@
 //! The causes of events that do not simply follow from the input before them.
 //!
-//! A message with a promise waits for the disk, so a sync lets it go. An earlier input made the node decide to send it. A
-//! heartbeat tells of a commit that an earlier input caused. The tracker keeps only the inputs to which such an event can point.
-//! It sees events and nothing else, so it works in every arena and changes no run.
+//! A message with a promise waits for the disk, so a sync lets it go. An earlier input made the
+//! node decide to send it. A heartbeat tells of a commit that an earlier input caused. The tracker
+//! keeps only the inputs to which such an event can point. It sees events and nothing else, so it
+//! works in every arena and changes no run.
 //!
-//! After a pause, a node handles the end of a sync without an event. A leader's commit may then point to the message before it.
+//! After a pause, a node handles the end of a sync without an event. A leader's commit may then
+//! point to the message before it.
 //! Not here: the text of events ([`super::text`]).
 
 use std::collections::{BTreeMap, VecDeque};
@@ -54,7 +56,9 @@ impl CauseKind {
 impl From<Cause> for Evidence {
     fn from(Cause { event, at_ns, node, what }: Cause) -> Self {
         let what = match what {
-            CauseKind::Message { from, kind, sent } => format!("node {node} received {kind} from node {from} (event {sent})"),
+            CauseKind::Message { from, kind, sent } => {
+                format!("node {node} received {kind} from node {from} (event {sent})")
+            }
             CauseKind::Request => format!("node {node} received a request"),
             CauseKind::Sync => format!("the disk of node {node} completed a sync"),
             CauseKind::Timer => format!("the timer of node {node} fired"),
@@ -99,7 +103,9 @@ pub const BECAUSE_OF: &str = " (because of #";
 /// Adds the causes of an event to its line, unless the only one is the input right before it.
 pub(crate) fn with_causes(line: String, because: Option<Because>) -> String {
     let Some(Because { decision, release, is_earlier: true }) = because else { return line };
-    let release = release.map_or_else(String::new, |release| format!(", #{} {}", release.event, release.what.name()));
+    let release = release.map_or_else(String::new, |release| {
+        format!(", #{} {}", release.event, release.what.name())
+    });
     format!("{line}{BECAUSE_OF}{} {}{release})", decision.event, decision.what.name())
 }
 
@@ -107,7 +113,8 @@ pub(crate) fn with_causes(line: String, because: Option<Because>) -> String {
 #[derive(Clone, Debug, Default)]
 struct Inputs {
     last: Option<Cause>,
-    /// The sender of the last input and the number of the event that sent it, if it told a commit index.
+    /// The sender of the last input and the number of the event that sent it, if it told a commit
+    /// index.
     told_by: Option<(NodeId, u64)>,
     last_sync: Option<Cause>,
     /// The input that made the node a candidate.
@@ -132,11 +139,13 @@ impl Inputs {
     /// Takes out the question of the last input if it is this one.
     fn take_last_question(&mut self, is_this: impl FnOnce(&Question) -> bool) -> Option<Cause> {
         let last = self.last;
-        self.questions.pop_back_if(|(question, input)| Some(*input) == last && is_this(question)).map(|(_, input)| input)
+        self.questions
+            .pop_back_if(|(question, input)| Some(*input) == last && is_this(question))
+            .map(|(_, input)| input)
     }
 
-    /// Takes out a question that gets its answer. Answers that waited leave in the order of their questions, and each covers
-    /// the earlier ones.
+    /// Takes out a question that gets its answer. Answers that waited leave in the order of their
+    /// questions, and each covers the earlier ones.
     fn take_question(&mut self, question: Question) -> Option<Cause> {
         self.take_last_question(|last| *last == question).or_else(|| {
             let at = self.questions.iter().position(|(asked, _)| *asked == question)?;
@@ -159,7 +168,9 @@ impl Inputs {
                 self.take_last_question(|_| true);
                 None
             }
-            Waits::Answer(question) => Some(Because::new(self.take_question(question)?, self.last_sync, self.last)),
+            Waits::Answer(question) => {
+                Some(Because::new(self.take_question(question)?, self.last_sync, self.last))
+            }
         }
     }
 }
@@ -170,33 +181,54 @@ pub(crate) struct Causes(BTreeMap<NodeId, Inputs>);
 
 impl Causes {
     /// The causes of an event; `None` if it is none of those that may have an earlier one.
-    pub fn follow<P: Described>(&mut self, at_ns: u64, number: u64, event: &WorldEvent<'_, P>) -> Option<Because> {
+    pub fn follow<P: Described>(
+        &mut self,
+        at_ns: u64,
+        number: u64,
+        event: &WorldEvent<'_, P>,
+    ) -> Option<Because> {
         let cause = |node: NodeId, what| Cause { event: number, at_ns, node: node.0, what };
         match event {
             WorldEvent::Booted { node, .. } => {
                 self.0.insert(*node, Inputs::default());
             }
             WorldEvent::Delivered { from, to, message, sent, .. } => {
-                let what = CauseKind::Message { from: from.0, kind: message.label().kind, sent: *sent };
-                self.0.get_mut(to)?.take_message((*from, *sent), P::meaning(message), cause(*to, what));
+                let what =
+                    CauseKind::Message { from: from.0, kind: message.label().kind, sent: *sent };
+                self.0.get_mut(to)?.take_message(
+                    (*from, *sent),
+                    P::meaning(message),
+                    cause(*to, what),
+                );
             }
-            WorldEvent::TimerFired { node, .. } => self.0.get_mut(node)?.take(cause(*node, CauseKind::Timer)),
-            WorldEvent::RequestDelivered { to, .. } => self.0.get_mut(to)?.take(cause(*to, CauseKind::Request)),
+            WorldEvent::TimerFired { node, .. } => {
+                self.0.get_mut(node)?.take(cause(*node, CauseKind::Timer))
+            }
+            WorldEvent::RequestDelivered { to, .. } => {
+                self.0.get_mut(to)?.take(cause(*to, CauseKind::Request))
+            }
             WorldEvent::DiskDone { node, what, result: Ok(_), .. } if what.is_sync() => {
                 let (inputs, sync) = (self.0.get_mut(node)?, cause(*node, CauseKind::Sync));
                 inputs.take(sync);
                 inputs.last_sync = Some(sync);
             }
-            WorldEvent::Sent { from, message, .. } => return self.0.get_mut(from)?.of_message(P::meaning(message).waits),
+            WorldEvent::Sent { from, message, .. } => {
+                return self.0.get_mut(from)?.of_message(P::meaning(message).waits);
+            }
             WorldEvent::Observed { node, observation } => {
-                return self.observed(*node, P::reported(*node, observation)?, cause(*node, CauseKind::Request));
+                return self.observed(
+                    *node,
+                    P::reported(*node, observation)?,
+                    cause(*node, CauseKind::Request),
+                );
             }
             _ => {}
         }
         None
     }
 
-    /// `order` is the observation itself, as a cause. Not every arena shows requests when a node receives them.
+    /// `order` is the observation itself, as a cause. Not every arena shows requests when a node
+    /// receives them.
     fn observed(&mut self, node: NodeId, reported: Reported, order: Cause) -> Option<Because> {
         let inputs = self.0.get_mut(&node)?;
         match reported {

@@ -1,4 +1,5 @@
-//! The course of a run: the times of its faults and of its clients' operations. Events do not show these.
+//! The course of a run: the times of its faults and of its clients' operations. Events do not show
+//! these.
 
 use squall_checkers::history::Outcome;
 
@@ -29,7 +30,8 @@ pub struct Called {
     pub client: u64,
     pub at_ns: u64,
     pub ends_ns: u64,
-    /// The operation in words, and the same with its outcome if that is known. Only runs with an observer have the words.
+    /// The operation in words, and the same with its outcome if that is known. Only runs with an
+    /// observer have the words.
     pub question: String,
     pub outcome: Option<String>,
 }
@@ -59,7 +61,9 @@ pub struct Steering {
 impl<S: System, A: Arena<S::Process>> Run<S, A> {
     /// Applies the steering before a step. Returns whether the run continues.
     pub(crate) fn steer(&mut self, steering: &mut Steering) -> bool {
-        if let Some((_, seed)) = steering.branch.take_if(|(events, _)| *events <= self.arena.events()) {
+        if let Some((_, seed)) =
+            steering.branch.take_if(|(events, _)| *events <= self.arena.events())
+        {
             self.arena.reseed(Entropy::new(seed));
             self.faults.reseed(Entropy::new(seed));
         }
@@ -71,16 +75,29 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         self.clients.close(&self.system, self.arena.now());
         let mut operations = S::own_operations(&self.judge);
         for operation in self.clients.history().iter() {
-            let words = |output| if with_words { self.system.operation_words(&operation.input, output) } else { String::new() };
+            let words = |output| {
+                if with_words {
+                    self.system.operation_words(&operation.input, output)
+                } else {
+                    String::new()
+                }
+            };
             let outcome = match &operation.outcome {
                 Outcome::Ok(output) => Some(words(Some(output))),
                 Outcome::Unknown => None,
                 _ => Some(words(None) + " is refused"),
             };
             let (at_ns, ends_ns) = (operation.invoked_at, operation.returned_at);
-            operations.push(Called { client: operation.client, at_ns, ends_ns, question: words(None), outcome });
+            operations.push(Called {
+                client: operation.client,
+                at_ns,
+                ends_ns,
+                question: words(None),
+                outcome,
+            });
         }
-        let (end_ns, events, delivered) = (self.arena.now(), self.arena.events(), self.arena.counters().delivered);
+        let (end_ns, events, delivered) =
+            (self.arena.now(), self.arena.events(), self.arena.counters().delivered);
         Course { faults: self.faults.struck.clone(), operations, end_ns, events, delivered }
     }
 }

@@ -27,7 +27,8 @@ impl fmt::Display for Origin {
     }
 }
 
-/// Does some work, during which [`take`] returns the lines. If it `passes_on`, the program's subscriber sees them, too.
+/// Does some work, during which [`take`] returns the lines. If it `passes_on`, the program's
+/// subscriber sees them, too.
 pub fn keeping<T>(passes_on: bool, work: impl FnOnce() -> T) -> T {
     let outer = if passes_on { dispatcher::get_default(Dispatch::clone) } else { Dispatch::none() };
     KEPT.set(Some(Lines::default()));
@@ -54,12 +55,14 @@ pub fn are_kept() -> bool {
 
 /// The lines since the last call.
 pub(crate) fn take() -> Vec<(Origin, String)> {
-    KEPT.with_borrow(|kept| Some(std::mem::take(&mut *kept.as_ref()?.lock().ok()?))).unwrap_or_default()
+    KEPT.with_borrow(|kept| Some(std::mem::take(&mut *kept.as_ref()?.lock().ok()?)))
+        .unwrap_or_default()
 }
 
 /// The origin of a line that is kept. The engine's lines would repeat its events.
 fn kept(about: &Metadata<'_>) -> Option<Origin> {
-    Origin::present().filter(|_| !matches!(about.target().split("::").next(), Some("squall" | "squall_raft")))
+    Origin::present()
+        .filter(|_| !matches!(about.target().split("::").next(), Some("squall" | "squall_raft")))
 }
 
 /// A subscriber in front of another one. It ignores spans.
@@ -79,10 +82,16 @@ impl Subscriber for Keeper {
         if let Some(origin) = kept(about) {
             let mut line = format!("n{} logs {} {}:", origin.node, about.level(), about.target());
             event.record(&mut |field: &Field, value: &dyn fmt::Debug| {
-                let _ = if field.name() == "message" { write!(line, " {value:?}") } else { write!(line, " {field}={value:?}") };
+                let _ = if field.name() == "message" {
+                    write!(line, " {value:?}")
+                } else {
+                    write!(line, " {field}={value:?}")
+                };
             });
             KEPT.with_borrow(|kept| {
-                kept.iter().flat_map(|kept| kept.lock()).for_each(|mut all| all.push((origin, line.replace('\n', " "))))
+                kept.iter()
+                    .flat_map(|kept| kept.lock())
+                    .for_each(|mut all| all.push((origin, line.replace('\n', " "))))
             });
         }
         if self.0.enabled(about) {

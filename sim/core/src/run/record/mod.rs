@@ -1,5 +1,5 @@
-//! Records of a run: its events as text ([`text`]), their causes ([`causes`]), the state of its nodes ([`state_at`]), and its random
-//! decisions ([`tape`]).
+//! Records of a run: its events as text ([`text`]), their causes ([`causes`]), the state of its
+//! nodes ([`state_at`]), and its random decisions ([`tape`]).
 //!
 //! Not here: records of failures, with their plans (`squall_sim::seeds`).
 

@@ -1,8 +1,8 @@
 //! The state of all nodes at a virtual time.
 //!
-//! A step may pass the wanted time, and only its end shows that. So a first run counts the steps up to that time
-//! ([`StepCount`]), and a second one looks at the nodes after the last of them ([`Glance`]). Not here: the words for the state of
-//! one node ([`Described::view`]).
+//! A step may pass the wanted time, and only its end shows that. So a first run counts the steps up
+//! to that time ([`StepCount`]), and a second one looks at the nodes after the last of them
+//! ([`Glance`]). Not here: the words for the state of one node ([`Described::view`]).
 
 use std::fmt;
 
@@ -44,7 +44,10 @@ impl NodeState {
             Status::Paused => "is paused and ",
         };
         let Some(view) = &self.view else { return vec![format!("n{node} {paused}reads its disk")] };
-        view.lines.iter().map(|line| format!("n{node} {}{line}", std::mem::take(&mut paused))).collect()
+        view.lines
+            .iter()
+            .map(|line| format!("n{node} {}{line}", std::mem::take(&mut paused)))
+            .collect()
     }
 }
 
@@ -69,7 +72,8 @@ pub struct StateAt {
     /// The number and the time of the last event that the state includes.
     pub event: u64,
     pub event_at_ns: u64,
-    /// Events up to the wanted time that the state does not include. Some arenas can only be looked at between long steps.
+    /// Events up to the wanted time that the state does not include. Some arenas can only be looked
+    /// at between long steps.
     pub later_events: u64,
     /// True if the run ended before the wanted time. This is then its last state.
     pub after_end: bool,
@@ -80,12 +84,21 @@ pub struct StateAt {
 impl fmt::Display for StateAt {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { at_ns, event, event_at_ns, later_events, after_end, nodes } = self;
-        write!(f, "state at {}, after event #{event} at {}", Seconds(*at_ns), Seconds(*event_at_ns))?;
+        write!(
+            f,
+            "state at {}, after event #{event} at {}",
+            Seconds(*at_ns),
+            Seconds(*event_at_ns)
+        )?;
         if *after_end {
             f.write_str(", the last one of the run")?;
         }
         if *later_events > 0 {
-            write!(f, "; {later_events} later events are missing, because this arena shows its nodes only between long steps")?;
+            write!(
+                f,
+                "; {later_events} later events are missing, because this arena shows its nodes \
+                 only between long steps"
+            )?;
         }
         nodes.iter().flat_map(NodeState::lines).try_for_each(|line| write!(f, "\n  {line}"))
     }
@@ -202,7 +215,10 @@ mod tests {
         fn event(&mut self, at_ns: u64, _number: u64, event: WorldEvent<'_, Node<Machine>>) {
             match event {
                 WorldEvent::Booted { node, .. } => self.0.push((at_ns, node.0, 0)),
-                WorldEvent::Observed { node, observation: Observation::Committed { index, .. } } => {
+                WorldEvent::Observed {
+                    node,
+                    observation: Observation::Committed { index, .. },
+                } => {
                     self.0.push((at_ns, node.0, index.0));
                 }
                 _ => {}
@@ -217,12 +233,33 @@ mod tests {
         let (middle_ns, ..) = commits.0[commits.0.len() / 2];
         for at_ns in [0, middle_ns - 1, middle_ns, u64::MAX] {
             let mut expected: BTreeMap<u64, u64> = (1..=3).map(|node| (node, 0)).collect();
-            expected.extend(commits.0.iter().filter(|(then_ns, ..)| *then_ns <= at_ns).map(|(_, node, index)| (*node, *index)));
+            expected.extend(
+                commits
+                    .0
+                    .iter()
+                    .filter(|(then_ns, ..)| *then_ns <= at_ns)
+                    .map(|(_, node, index)| (*node, *index)),
+            );
             let state = state_at(at_ns);
-            let commit_index =
-                |state: &NodeState| state.view.as_ref().and_then(|view| view.fields["commit_index"].as_u64()).unwrap_or(0);
-            assert_eq!(state.nodes.iter().map(|state| (state.node, commit_index(state))).collect::<BTreeMap<_, _>>(), expected);
-            assert_eq!((state.at_ns, state.later_events, state.after_end), (at_ns, 0, at_ns == u64::MAX));
+            let commit_index = |state: &NodeState| {
+                state
+                    .view
+                    .as_ref()
+                    .and_then(|view| view.fields["commit_index"].as_u64())
+                    .unwrap_or(0)
+            };
+            assert_eq!(
+                state
+                    .nodes
+                    .iter()
+                    .map(|state| (state.node, commit_index(state)))
+                    .collect::<BTreeMap<_, _>>(),
+                expected
+            );
+            assert_eq!(
+                (state.at_ns, state.later_events, state.after_end),
+                (at_ns, 0, at_ns == u64::MAX)
+            );
         }
     }
 
@@ -230,7 +267,10 @@ mod tests {
     fn the_text_names_the_time_and_tells_of_every_node_and_follower() {
         let state = state_at(u64::MAX);
         let text = state.to_string();
-        assert!(text.starts_with("state at ") && text.contains(", the last one of the run\n  n1 "), "{text}");
+        assert!(
+            text.starts_with("state at ") && text.contains(", the last one of the run\n  n1 "),
+            "{text}"
+        );
         assert_eq!(text.lines().count(), 1 + 3 + 2, "{text}");
         assert_eq!(text.matches(" leads in term ").count(), 1, "{text}");
         assert_eq!(text.matches(": last heard ").count(), 2, "{text}");

@@ -1,8 +1,9 @@
 //! The tape: the random decisions during a run that differ from the baseline.
 //!
-//! A second run of a failing plan writes the tape, so that the first run does not have to count messages. A line names
-//! its message by label and not by number, so it still means the same message after a change of the engine. Not here:
-//! the decisions before the run, which the plan holds.
+//! A second run of a failing plan writes the tape, so that the first run does not have to count
+//! messages. A line names its message by label and not by number, so it still means the same
+//! message after a change of the engine. Not here: the decisions before the run, which the plan
+//! holds.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -146,7 +147,8 @@ impl Recorder {
         Self { until_ns, clients: Clients::of(plan), ..Self::default() }
     }
 
-    /// Finds the causes of the events that led to a violation, too. It must be of a run of the same plan.
+    /// Finds the causes of the events that led to a violation, too. It must be of a run of the same
+    /// plan.
     #[must_use]
     pub fn explaining(self, violation: Box<Violation>) -> Self {
         Self { violation: Some(violation), ..self }
@@ -155,7 +157,10 @@ impl Recorder {
     /// The events that led to the violation and their causes, oldest first.
     #[must_use]
     pub fn evidence(&self) -> Vec<Evidence> {
-        self.violation.clone().map(|violation| violation.because(self.behind.clone()).evidence).unwrap_or_default()
+        self.violation
+            .clone()
+            .map(|violation| violation.because(self.behind.clone()).evidence)
+            .unwrap_or_default()
     }
 
     /// The tape.
@@ -188,11 +193,19 @@ impl Recorder {
         }
     }
 
-    /// The line of an event that may be one of the last. The wrong answer to a client has one, other answers that arrive have none.
-    fn last_line<P: Described>(&self, at_ns: u64, number: u64, event: &WorldEvent<'_, P>) -> Option<String> {
+    /// The line of an event that may be one of the last. The wrong answer to a client has one,
+    /// other answers that arrive have none.
+    fn last_line<P: Described>(
+        &self,
+        at_ns: u64,
+        number: u64,
+        event: &WorldEvent<'_, P>,
+    ) -> Option<String> {
         match self.until_ns {
             Some(until_ns) if at_ns > until_ns => None,
-            Some(until_ns) if at_ns == until_ns && matches!(event, WorldEvent::ReplyDelivered { .. }) => {
+            Some(until_ns)
+                if at_ns == until_ns && matches!(event, WorldEvent::ReplyDelivered { .. }) =>
+            {
                 Some(self.clients.line_anyway(at_ns, number, event))
             }
             _ => self.clients.line_of(at_ns, number, event),
@@ -245,7 +258,10 @@ impl<P: Described> Observer<P> for Recorder {
                     FaultOutcome::Done | FaultOutcome::Nothing => (0, 0),
                 };
                 if spared > 0 {
-                    self.add(at_ns, Decision::Suppressed { node: node.0, what: format!("{fault:?}"), spared });
+                    self.add(
+                        at_ns,
+                        Decision::Suppressed { node: node.0, what: format!("{fault:?}"), spared },
+                    );
                 }
                 if bits > 0 {
                     self.add(at_ns, Decision::Rotted { node: node.0, bits });
@@ -254,11 +270,21 @@ impl<P: Described> Observer<P> for Recorder {
             WorldEvent::PowerLost { node, loss, .. } => {
                 if loss.spared > 0 {
                     let what = "loss of what was promised".to_owned();
-                    self.add(at_ns, Decision::Suppressed { node: node.0, what, spared: loss.spared });
+                    self.add(
+                        at_ns,
+                        Decision::Suppressed { node: node.0, what, spared: loss.spared },
+                    );
                 }
-                let kept = loss.writes.iter().filter(|(_, fate)| matches!(fate, crate::disk::WriteFate::Kept)).count() as u64;
+                let kept = loss
+                    .writes
+                    .iter()
+                    .filter(|(_, fate)| matches!(fate, crate::disk::WriteFate::Kept))
+                    .count() as u64;
                 let writes = loss.writes.len() as u64;
-                self.add(at_ns, Decision::PowerLoss { node: node.0, lost_bytes: loss.lost_bytes, writes, kept });
+                self.add(
+                    at_ns,
+                    Decision::PowerLoss { node: node.0, lost_bytes: loss.lost_bytes, writes, kept },
+                );
             }
             // All others follow from these, from the plan and from the engine.
             WorldEvent::Delivered { .. }
@@ -299,7 +325,9 @@ impl<P: Described> Observer<P> for Recorder {
         {
             self.behind.extend(because.evidence());
         }
-        if let Some(line) = self.last_line(at_ns, number, &event).map(|line| with_causes(line, because)) {
+        if let Some(line) =
+            self.last_line(at_ns, number, &event).map(|line| with_causes(line, because))
+        {
             if self.last_events.len() == LAST_EVENTS {
                 self.last_events.pop_front();
             }

@@ -35,13 +35,16 @@ impl Filter {
 
     /// True if it leaves something out.
     pub fn is_set(&self) -> bool {
-        !(self.nodes.is_empty() && self.links.is_empty() && self.kinds.is_empty()) || self.no_clients
+        !(self.nodes.is_empty() && self.links.is_empty() && self.kinds.is_empty())
+            || self.no_clients
     }
 
     fn shows(&self, (ends, kind): ([Option<u64>; 2], &str)) -> bool {
         let has_place = self.nodes.is_empty() && self.links.is_empty()
             || self.nodes.iter().any(|node| ends.contains(&Some(*node)))
-            || self.links.iter().any(|[one, other]| ends == [Some(*one), Some(*other)] || ends == [Some(*other), Some(*one)]);
+            || self.links.iter().any(|[one, other]| {
+                ends == [Some(*one), Some(*other)] || ends == [Some(*other), Some(*one)]
+            });
         has_place
             && (self.kinds.is_empty() || self.kinds.iter().any(|wanted| wanted == kind))
             && !(self.no_clients && kind == "client")
@@ -91,7 +94,9 @@ impl<W: Write> Tracer<W> {
 
     fn write_logs(&mut self) {
         for (Origin { node, at_ns }, line) in logs::take() {
-            if (self.from_ns..=self.until_ns).contains(&at_ns) && self.filter.shows(([Some(node), None], "log")) {
+            if (self.from_ns..=self.until_ns).contains(&at_ns)
+                && self.filter.shows(([Some(node), None], "log"))
+            {
                 self.write(format!("{} {:7} {line}", Seconds(at_ns), ""));
             }
         }
@@ -121,7 +126,13 @@ impl<W: Write, P: Described> Observer<P> for Tracer<W> {
             return;
         }
         if let WorldEvent::Observed { node, observation } = event {
-            tracing::debug!(target: "squall", at = %Seconds(at_ns), node = node.0, "{}", P::observation(observation));
+            tracing::debug!(
+                target: "squall",
+                at = %Seconds(at_ns),
+                node = node.0,
+                "{}",
+                P::observation(observation)
+            );
         }
         if self.failed.is_none()
             && self.out.is_some()

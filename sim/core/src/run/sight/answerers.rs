@@ -1,4 +1,5 @@
-//! The role in which a node has given each answer. Wrong answers of different roles are different causes.
+//! The role in which a node has given each answer. Wrong answers of different roles are different
+//! causes.
 
 use squall_raft::observation::RoleKind;
 
@@ -55,7 +56,9 @@ impl Answerers {
     }
 
     pub fn answered(&mut self, node: u64, cluster: &Cluster) {
-        let Some((view, its)) = cluster.get(node).zip(self.nodes.get_mut(position(node))) else { return };
+        let Some((view, its)) = cluster.get(node).zip(self.nodes.get_mut(position(node))) else {
+            return;
+        };
         its.last = self.newest.map(|newest| match view.role {
             RoleKind::Leader if view.term < newest => Answerer::FormerLeader,
             RoleKind::Leader if its.led_before == Some(view.term) => Answerer::RestartedLeader,
@@ -65,7 +68,8 @@ impl Answerers {
         });
     }
 
-    /// Notes an answer at its client. It gets the role of its node's last answer, which is rarely a later one.
+    /// Notes an answer at its client. It gets the role of its node's last answer, which is rarely a
+    /// later one.
     pub fn arrived(&mut self, from: u64, at_ns: u64) {
         let answerer = self.nodes.get(position(from)).and_then(|its| its.last);
         if self.arrivals.last().is_none_or(|(_, last)| *last != answerer) {
@@ -73,7 +77,8 @@ impl Answerers {
         }
     }
 
-    /// The role after the answer that has arrived at a time. `None` if the system has named no leader.
+    /// The role after the answer that has arrived at a time. `None` if the system has named no
+    /// leader.
     pub fn at(&self, at_ns: u64) -> Option<Answerer> {
         self.arrivals.iter().rfind(|(arrived_ns, _)| *arrived_ns <= at_ns)?.1
     }
@@ -87,7 +92,8 @@ mod tests {
     #[test]
     fn each_answer_has_the_role_of_its_node() {
         let (mut all, mut cluster) = (Answerers::new(3), Cluster::new(3));
-        let answers = [(3, None), (1, Some(1)), (1, None), (2, Some(2)), (1, None), (3, None), (2, Some(2))];
+        let answers =
+            [(3, None), (1, Some(1)), (1, None), (2, Some(2)), (1, None), (3, None), (2, Some(2))];
         for (at_ns, (node, elected_in)) in (0..).zip(answers) {
             if let Some(term) = elected_in {
                 all.started(node);
@@ -99,7 +105,8 @@ mod tests {
             all.committed(node);
             all.arrived(node, at_ns);
         }
-        let roles = [NewLeader, Leader, NewLeader, FormerLeader, Follower, RestartedLeader].map(Some);
+        let roles =
+            [NewLeader, Leader, NewLeader, FormerLeader, Follower, RestartedLeader].map(Some);
         assert_eq!((all.at(0), [1, 2, 3, 4, 5, 6].map(|at_ns| all.at(at_ns))), (None, roles));
     }
 }

@@ -1,6 +1,7 @@
 //! The cluster as an observer sees it from outside: which nodes lead, follow, are down or paused.
 //!
-//! Fault targets and marks depend on it. Not here: invariants (`squall_checkers::raft`). Read next: [`crate::run::faults`].
+//! Fault targets and marks depend on it. Not here: invariants (`squall_checkers::raft`). Read next:
+//! [`crate::run::faults`].
 
 use squall_raft::observation::RoleKind;
 
@@ -35,7 +36,13 @@ impl Cluster {
     /// A cluster of nodes that were never started.
     #[must_use]
     pub fn new(nodes: u64) -> Self {
-        let down = NodeView { up: false, running: false, paused: false, term: 0, role: RoleKind::Follower };
+        let down = NodeView {
+            up: false,
+            running: false,
+            paused: false,
+            term: 0,
+            role: RoleKind::Follower,
+        };
         Self { nodes: (0..nodes).map(|_| down).collect(), spare: Vec::new(), has_roles: true }
     }
 
@@ -62,13 +69,21 @@ impl Cluster {
 
     /// Every running node that believes it is the leader.
     pub fn leaders(&self) -> impl Iterator<Item = u64> + '_ {
-        self.ids().filter(|node| self.get(*node).is_some_and(|view| view.running && view.role == RoleKind::Leader))
+        self.ids().filter(|node| {
+            self.get(*node).is_some_and(|view| view.running && view.role == RoleKind::Leader)
+        })
     }
 
     /// Records that a process started or ended.
     pub fn set_up(&mut self, node: u64, up: bool) {
         if let Some(view) = self.get_mut(node) {
-            *view = NodeView { up, running: false, paused: false, term: view.term, role: RoleKind::Follower };
+            *view = NodeView {
+                up,
+                running: false,
+                paused: false,
+                term: view.term,
+                role: RoleKind::Follower,
+            };
         }
     }
 
@@ -110,9 +125,13 @@ impl Cluster {
         #[deny(clippy::wildcard_enum_match_arm)]
         match target {
             Target::Node(wanted) => *wanted == node,
-            Target::Leader | Target::Candidate | Target::Follower if !self.has_roles => view.running,
+            Target::Leader | Target::Candidate | Target::Follower if !self.has_roles => {
+                view.running
+            }
             Target::Leader => self.leader() == Some(node),
-            Target::Candidate => view.running && matches!(view.role, RoleKind::PreCandidate | RoleKind::Candidate),
+            Target::Candidate => {
+                view.running && matches!(view.role, RoleKind::PreCandidate | RoleKind::Candidate)
+            }
             Target::Follower => view.running && view.role == RoleKind::Follower,
             Target::Any => view.up,
             Target::Spare => view.up && self.spare.contains(&node),

@@ -1,7 +1,7 @@
 //! Anomalies of each node's disk, as far as events show them: reasons to halt, and marks.
 //!
-//! These records are kept even without checks, because restarts of nodes depend on them. Not here: the judgement
-//! ([`squall_checkers::recoverability`]).
+//! These records are kept even without checks, because restarts of nodes depend on them. Not here:
+//! the judgement ([`squall_checkers::recoverability`]).
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,8 @@ pub struct Disks {
     /// The number of faults that the atlas forbade, by kind.
     suppressed: BTreeMap<&'static str, u64>,
     power_losses: u64,
-    /// The operations that lasting faults have hit, and those that the atlas has spared, by node and kind of fault.
+    /// The operations that lasting faults have hit, and those that the atlas has spared, by node
+    /// and kind of fault.
     effects: BTreeMap<(u64, &'static str), (u64, u64)>,
     /// True if any disk has ever lacked promised data, or done something other than it was told.
     has_spoilt: bool,
@@ -39,13 +40,16 @@ struct Notes {
     strange: bool,
     /// The node led when an operation went wrong.
     led: bool,
-    /// The syncs that have succeeded since an operation gave a wrong result. A node may restart before its halt is judged.
+    /// The syncs that have succeeded since an operation gave a wrong result. A node may restart
+    /// before its halt is judged.
     syncs_since_error: Option<u64>,
     /// This boot has read its disk, and taken part.
     came_up: bool,
-    /// A write went astray, and no power loss has shown intact media since. The page cache may hide its loss.
+    /// A write went astray, and no power loss has shown intact media since. The page cache may hide
+    /// its loss.
     wrote_astray: bool,
-    /// A failed sync has dropped a new name. A power loss may then bring back a file that was repaired.
+    /// A failed sync has dropped a new name. A power loss may then bring back a file that was
+    /// repaired.
     has_forgotten_name: bool,
     /// The media lack promised data.
     broken: bool,
@@ -85,7 +89,8 @@ impl Disks {
 
     fn look(&mut self, node: u64, disk: &Disk) {
         if let Some(notes) = self.of(node) {
-            (notes.broken, notes.has_forgotten_name) = (!disk.is_intact(), disk.has_forgotten_name());
+            (notes.broken, notes.has_forgotten_name) =
+                (!disk.is_intact(), disk.has_forgotten_name());
             notes.was_broken |= notes.broken;
             self.has_spoilt |= notes.broken;
         }
@@ -113,8 +118,10 @@ impl Disks {
 
     pub fn booted(&mut self, node: u64) {
         if let Some(notes) = self.of(node) {
-            let may_hide_damage = notes.wrote_astray || notes.has_forgotten_name || notes.is_impostor;
-            let is_repaired = std::mem::take(&mut notes.came_up) && !notes.broken && !may_hide_damage;
+            let may_hide_damage =
+                notes.wrote_astray || notes.has_forgotten_name || notes.is_impostor;
+            let is_repaired =
+                std::mem::take(&mut notes.came_up) && !notes.broken && !may_hide_damage;
             notes.was_broken &= !is_repaired;
             (notes.failed, notes.no_room, notes.strange, notes.led) = (false, false, false, false);
         }
@@ -138,7 +145,8 @@ impl Disks {
         self.nodes.get(position(node))?.syncs_since_error
     }
 
-    /// Records an anomaly. The role is recorded now, because a leader steps down before it ends itself.
+    /// Records an anomaly. The role is recorded now, because a leader steps down before it ends
+    /// itself.
     pub fn touched(&mut self, node: u64, touch: DiskAnomaly, leads: bool, marks: &mut Marks) {
         let is_wrong = !matches!(touch, DiskAnomaly::OutOfOrder | DiskAnomaly::Spared);
         self.has_spoilt |= is_wrong;
@@ -171,12 +179,20 @@ impl Disks {
         }
     }
 
-    /// The operations of a node that faults of this kind have hit and spared. `None` for a fault that happens only once.
+    /// The operations of a node that faults of this kind have hit and spared. `None` for a fault
+    /// that happens only once.
     pub fn effects(&self, node: u64, fault: &DiskFault) -> Option<(u64, u64)> {
         fault.lasts().then(|| self.effects.get(&(node, kind(fault))).copied().unwrap_or_default())
     }
 
-    pub fn faulted(&mut self, node: u64, fault: &DiskFault, dealt: FaultOutcome, disk: &Disk, marks: &mut Marks) {
+    pub fn faulted(
+        &mut self,
+        node: u64,
+        fault: &DiskFault,
+        dealt: FaultOutcome,
+        disk: &Disk,
+        marks: &mut Marks,
+    ) {
         self.look(node, disk);
         match dealt {
             FaultOutcome::Suppressed => self.suppress(kind(fault), 1, marks),
@@ -215,7 +231,13 @@ impl Disks {
     pub fn gave_up(&self, node: u64, at_ns: u64, reason: &str) -> GaveUp {
         let notes = self.nodes.get(position(node)).copied().unwrap_or_default();
         let touched = notes.failed || notes.no_room || notes.strange;
-        GaveUp { node, at_ns, reason: reason.to_owned(), touched, intact: !notes.broken && !notes.is_impostor }
+        GaveUp {
+            node,
+            at_ns,
+            reason: reason.to_owned(),
+            touched,
+            intact: !notes.broken && !notes.is_impostor,
+        }
     }
 
     /// Returns whether other members refuse the node's folder.
@@ -250,7 +272,14 @@ impl Disks {
     }
 
     /// Records that a node gave up. Returns the facts that may justify it.
-    pub fn halted(&mut self, node: u64, at_ns: u64, reason: &str, disk: &Disk, marks: &mut Marks) -> GaveUp {
+    pub fn halted(
+        &mut self,
+        node: u64,
+        at_ns: u64,
+        reason: &str,
+        disk: &Disk,
+        marks: &mut Marks,
+    ) -> GaveUp {
         self.look(node, disk);
         let notes = self.nodes.get(position(node)).copied().unwrap_or_default();
         marks.hit_if(notes.led, Mark::LeaderHaltedByDisk);
@@ -259,7 +288,10 @@ impl Disks {
         marks.hit_if(notes.broken, Mark::DamageHaltedNode);
         marks.hit_if(notes.broken && notes.wrote_astray, Mark::MisdirectedWriteReported);
         marks.hit_if(disk.is_wiped(), Mark::WipedNodeStayedOut);
-        marks.hit_if(notes.is_impostor && !notes.broken && !self.went_wrong(node), Mark::ImpostorHalted);
+        marks.hit_if(
+            notes.is_impostor && !notes.broken && !self.went_wrong(node),
+            Mark::ImpostorHalted,
+        );
         self.gave_up(node, at_ns, reason)
     }
 }

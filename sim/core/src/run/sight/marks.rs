@@ -1,7 +1,7 @@
 //! Detects the situations that scenarios ask for: `sometimes` marks.
 //!
-//! Marks depend on events and never on the plan: a planned fault that hits no node leaves no mark. Not here: the
-//! meaning of each mark ([`Mark::describe`]), and the marks that only one system has.
+//! Marks depend on events and never on the plan: a planned fault that hits no node leaves no mark.
+//! Not here: the meaning of each mark ([`Mark::describe`]), and the marks that only one system has.
 
 use std::collections::BTreeMap;
 
@@ -99,7 +99,12 @@ impl Marks {
     }
 
     fn split_votes(&self) -> usize {
-        self.terms.values().rev().skip(1).filter(|(campaigned, elected)| *campaigned && !elected).count()
+        self.terms
+            .values()
+            .rev()
+            .skip(1)
+            .filter(|(campaigned, elected)| *campaigned && !elected)
+            .count()
     }
 
     /// True if a mark would count if the run ended now.
@@ -113,7 +118,8 @@ impl Marks {
     }
 
     fn link(&self, from: u64, to: u64) -> usize {
-        usize::try_from(from).unwrap_or_default() * self.nodes.len() + usize::try_from(to).unwrap_or_default()
+        usize::try_from(from).unwrap_or_default() * self.nodes.len()
+            + usize::try_from(to).unwrap_or_default()
     }
 
     fn node(&mut self, node: u64) -> Option<&mut NodeMarks> {
@@ -163,7 +169,10 @@ impl Marks {
 
     pub fn resumed(&mut self, node: u64, at_ns: u64) {
         let max_ns = self.election_max_ns;
-        let long = self.node(node).and_then(|marks| marks.paused_at_ns.take()).is_some_and(|since| at_ns - since > max_ns);
+        let long = self
+            .node(node)
+            .and_then(|marks| marks.paused_at_ns.take())
+            .is_some_and(|since| at_ns - since > max_ns);
         self.hit_if(long, Mark::PausedLongerThanElection);
     }
 
@@ -175,7 +184,10 @@ impl Marks {
 
     pub fn sync_ended(&mut self, node: u64, at_ns: u64) {
         let min_ns = self.election_min_ns;
-        let slow = self.node(node).and_then(|marks| marks.sync_began_ns.take()).is_some_and(|since| at_ns - since > min_ns);
+        let slow = self
+            .node(node)
+            .and_then(|marks| marks.sync_began_ns.take())
+            .is_some_and(|since| at_ns - since > min_ns);
         self.hit_if(slow, Mark::FsyncSlowerThanElection);
     }
 
@@ -212,12 +224,19 @@ impl Marks {
     }
 
     fn judge_priorities(&mut self, elected: u64, cluster: &Cluster) {
-        let of = |node: u64| usize::try_from(node).ok().and_then(|node| self.priorities.get(node.wrapping_sub(1))).copied();
+        let of = |node: u64| {
+            usize::try_from(node)
+                .ok()
+                .and_then(|node| self.priorities.get(node.wrapping_sub(1)))
+                .copied()
+        };
         let Some(own) = of(elected) else {
             return;
         };
-        let is_up = |node: &u64| cluster.get(*node).is_some_and(|view| view.running && !view.paused);
-        let before_lower = cluster.ids().filter(is_up).any(|node| of(node).is_some_and(|other| other < own));
+        let is_up =
+            |node: &u64| cluster.get(*node).is_some_and(|view| view.running && !view.paused);
+        let before_lower =
+            cluster.ids().filter(is_up).any(|node| of(node).is_some_and(|other| other < own));
         let before_higher = cluster.ids().any(|node| of(node).is_some_and(|other| other > own));
         self.hit_if(before_lower, Mark::FavouriteElected);
         self.hit_if(before_higher, Mark::UnderdogElected);

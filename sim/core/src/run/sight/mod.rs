@@ -1,6 +1,8 @@
-//! The facts that a run needs about any system: who is up and who leads, what went wrong with disks, and which marks were reached.
+//! The facts that a run needs about any system: who is up and who leads, what went wrong with
+//! disks, and which marks were reached.
 //!
-//! The arena's events show most of it. Roles and starts are known only from a system's own reports, so its judge passes those on.
+//! The arena's events show most of it. Roles and starts are known only from a system's own reports,
+//! so its judge passes those on.
 //! Not here: checks ([`crate::system::Check`]).
 
 mod answerers;
@@ -48,14 +50,16 @@ pub struct Sight {
     pub halted: Vec<GaveUp>,
     /// Nodes that have read their disk.
     pub(crate) recovered: Vec<u64>,
-    /// The highest entry that any node has applied: the time, the node that was first, and the index.
+    /// The highest entry that any node has applied: the time, the node that was first, and the
+    /// index.
     #[doc(hidden)]
     pub applied_last: Option<(u64, u64, u64)>,
     #[doc(hidden)]
     pub excuses: Excuses,
     /// The nodes whose place an admin request has named.
     pub(crate) changed_members: BTreeSet<u64>,
-    /// True once a write was answered beside a healthy quorum, so that the bound of `ServesWithin` is in force.
+    /// True once a write was answered beside a healthy quorum, so that the bound of `ServesWithin`
+    /// is in force.
     pub(crate) has_outage_bound: bool,
 }
 
@@ -156,14 +160,21 @@ impl Sight {
         self.happened(event, node);
     }
 
-    /// Notes an event of the arena. A judge calls it after its checks, which so see the state before the event.
+    /// Notes an event of the arena. A judge calls it after its checks, which so see the state
+    /// before the event.
     #[inline(always)] // The caller knows the kind of the event, so a single arm remains.
     pub fn event<P: Process>(&mut self, at_ns: u64, event: &WorldEvent<'_, P>) {
         let (has_marks, marks) = (self.watch.checks, &mut self.marks);
         match *event {
-            WorldEvent::Sent { fate, .. } => marks.hit_if(has_marks && fate.lost, Mark::MessageLost),
-            WorldEvent::Delivered { from, to, sent, copy, .. } if has_marks => marks.delivered(from.0, to.0, sent, copy),
-            WorldEvent::DiskStarted { node, what, .. } if has_marks && what.synced_file().is_some() => {
+            WorldEvent::Sent { fate, .. } => {
+                marks.hit_if(has_marks && fate.lost, Mark::MessageLost)
+            }
+            WorldEvent::Delivered { from, to, sent, copy, .. } if has_marks => {
+                marks.delivered(from.0, to.0, sent, copy)
+            }
+            WorldEvent::DiskStarted { node, what, .. }
+                if has_marks && what.synced_file().is_some() =>
+            {
                 marks.sync_began(node.0, at_ns);
             }
             WorldEvent::DiskDone { node, what, result, .. } => {
@@ -200,7 +211,10 @@ impl Sight {
                 self.disks.touched(node.0, touch, self.cluster.leader() == Some(node.0), marks);
             }
             WorldEvent::DiskFaulted { node, fault, dealt, disk, .. } => {
-                self.excuses.grant(Excuse::UndetectableDamage, matches!(dealt, FaultOutcome::Rotted { spared: 1.., .. }));
+                self.excuses.grant(
+                    Excuse::UndetectableDamage,
+                    matches!(dealt, FaultOutcome::Rotted { spared: 1.., .. }),
+                );
                 self.disks.faulted(node.0, &fault, dealt, disk, marks);
                 if fault == DiskFault::Replace {
                     self.disks.replaced(node.0);

@@ -1,7 +1,9 @@
-//! A client of our engine: its session, the kinds of its reads, and what it concludes from an answer.
+//! A client of our engine: its session, the kinds of its reads, and what it concludes from an
+//! answer.
 //!
-//! The lanes of a client share its session, so commands of one session overtake each other. Not here: times and attempts
-//! ([`crate::run::clients`]), and the bytes of commands ([`super::subject`]).
+//! The lanes of a client share its session, so commands of one session overtake each other. Not
+//! here: times and attempts ([`crate::run::clients`]), and the bytes of commands
+//! ([`super::subject`]).
 
 use std::collections::BTreeMap;
 
@@ -35,7 +37,12 @@ pub struct Session {
 }
 
 impl<S: Subject> Caller<S> for Session {
-    fn begin(&mut self, turn: Turn<'_>, operation: &Operation, context: &mut ClientContext<'_, S>) -> Begin<S> {
+    fn begin(
+        &mut self,
+        turn: Turn<'_>,
+        operation: &Operation,
+        context: &mut ClientContext<'_, S>,
+    ) -> Begin<S> {
         let (engine, number) = (&turn.plan.engine, turn.number);
         let Ask { input, bytes, is_query } =
             context.subject.ask(operation, self.seen.get(&operation.key).and_then(Option::as_ref));
@@ -45,16 +52,25 @@ impl<S: Subject> Caller<S> for Session {
         }
         let is_command = !is_query || is_other_read && context.subject.applies_queries();
         let needs_session = is_command && !turn.of_cluster;
-        let Some(session) = self.session.or_else(|| (!needs_session).then_some(SessionId(0))) else {
+        let Some(session) = self.session.or_else(|| (!needs_session).then_some(SessionId(0)))
+        else {
             return Begin::Prepare(Request::Register);
         };
         let request = match () {
             () if is_command => self.command(session, bytes),
-            () if engine.follower_reads && number.is_multiple_of(2) => Request::FollowerQuery { query: bytes },
+            () if engine.follower_reads && number.is_multiple_of(2) => {
+                Request::FollowerQuery { query: bytes }
+            }
             () if engine.lease_reads => Request::LeaseQuery { query: bytes },
             () => Request::Query { query: bytes },
         };
-        Begin::Ask(Asked { key: operation.key, input, is_query, request, invoked_at_ns: context.now_ns })
+        Begin::Ask(Asked {
+            key: operation.key,
+            input,
+            is_query,
+            request,
+            invoked_at_ns: context.now_ns,
+        })
     }
 
     fn answered(
@@ -85,7 +101,9 @@ impl<S: Subject> Caller<S> for Session {
             }
             (Reply::SessionExpired | Reply::Forgotten, Some(asked)) => {
                 // Another lane may have opened a new session already.
-                self.session.take_if(|present| command_of(&asked.request).is_some_and(|(session, _)| session == *present));
+                self.session.take_if(|present| {
+                    command_of(&asked.request).is_some_and(|(session, _)| session == *present)
+                });
                 Next::Over(Outcome::Unknown)
             }
             (Reply::Refused(Refused::TooLarge), _) => Next::Over(Outcome::Fail),
@@ -127,7 +145,8 @@ impl Session {
         self.sequence += 1;
         self.commands.push((session, self.sequence));
         let in_flight = self.commands.iter().filter(|(of, _)| *of == session);
-        let first_outstanding = in_flight.map(|(_, sequence)| *sequence).min().unwrap_or(self.sequence);
+        let first_outstanding =
+            in_flight.map(|(_, sequence)| *sequence).min().unwrap_or(self.sequence);
         Request::Command { session, sequence: self.sequence, first_outstanding, command }
     }
 
@@ -139,7 +158,9 @@ impl Session {
         context: &mut ClientContext<'_, S>,
     ) -> Next<S> {
         let Some(output) = context.subject.answer(input, bytes) else {
-            let found = format!("found {bytes:?} from node {from} as the answer to {request:?}, which cannot get it");
+            let found = format!(
+                "found {bytes:?} from node {from} as the answer to {request:?}, which cannot get it"
+            );
             context.wishes.push(ClientAction::Accuse { found });
             return Next::Over(Outcome::Unknown);
         };
@@ -149,7 +170,8 @@ impl Session {
         Next::Done { output, index }
     }
 
-    /// Judges the reason for a command's outcome. A history is linearizable even if all commands are turned away.
+    /// Judges the reason for a command's outcome. A history is linearizable even if all commands
+    /// are turned away.
     #[inline]
     fn judge_answer<S: Subject>(
         &mut self,
@@ -158,38 +180,56 @@ impl Session {
         reply: &Reply,
         context: &mut ClientContext<'_, S>,
     ) {
-        let Request::Command { session, sequence, first_outstanding, ref command } = *request else { return };
+        let Request::Command { session, sequence, first_outstanding, ref command } = *request
+        else {
+            return;
+        };
         let (limits, is_present) = (&turn.plan.engine.limits, self.session == Some(session));
-        let bytes = || Command::Session { session, sequence, first_outstanding, command }.encode().len() as u64;
+        let bytes = || {
+            Command::Session { session, sequence, first_outstanding, command }.encode().len() as u64
+        };
         let found = match reply {
-            Reply::Applied { .. } if command.len() as u64 > limits.command_bytes_max => "applied, though it is too long",
+            Reply::Applied { .. } if command.len() as u64 > limits.command_bytes_max => {
+                "applied, though it is too long"
+            }
             Reply::Applied { .. } if is_present => {
                 self.used_ns = *invoked_at_ns;
                 return;
             }
             Reply::SessionExpired if is_present => {
-                return context.wishes.push(ClientAction::LostSession { unused_ns: context.now_ns - self.used_ns });
+                return context
+                    .wishes
+                    .push(ClientAction::LostSession { unused_ns: context.now_ns - self.used_ns });
             }
-            Reply::Forgotten if is_present && self.sequence.saturating_sub(sequence) < limits.session_answers_max => {
+            Reply::Forgotten
+                if is_present
+                    && self.sequence.saturating_sub(sequence) < limits.session_answers_max =>
+            {
                 "forgotten, though its session has room for the answer"
             }
-            Reply::Refused(Refused::TooLarge) if bytes() <= limits.command_bytes_max => "refused as too long, though it is not",
+            Reply::Refused(Refused::TooLarge) if bytes() <= limits.command_bytes_max => {
+                "refused as too long, though it is not"
+            }
             _ => return,
         };
-        context
-            .wishes
-            .push(ClientAction::Accuse { found: format!("found command {sequence} of client {} {found}", turn.client.id) });
+        context.wishes.push(ClientAction::Accuse {
+            found: format!("found command {sequence} of client {} {found}", turn.client.id),
+        });
     }
 }
 
 /// Judges the end of a session. It needs a full table, or enough time without a command.
 #[cold]
 pub(super) fn judge_lost_session<S: Subject>(cx: &mut Context<'_, S>, unused_ns: u64) {
-    let (expiry_ns, sessions_max) = (cx.plan.engine.session_expiry.0, cx.plan.engine.limits.sessions_max);
+    let (expiry_ns, sessions_max) =
+        (cx.plan.engine.session_expiry.0, cx.plan.engine.limits.sessions_max);
     let may_be_full = cx.judge.checks.sessions.registrations_max() > sessions_max;
     let may_be_old = expiry_ns > 0 && cx.judge.led_ns_max(unused_ns) >= expiry_ns;
     if cx.has_checks() && !may_be_full && !may_be_old {
-        let found = format!("found a session closed at most {unused_ns} ns after its last command, and there is room for it");
+        let found = format!(
+            "found a session closed at most {unused_ns} ns after its last command, and there is \
+             room for it"
+        );
         cx.fail("sessions", Violation::new(Property::ExactlyOnce, found));
     }
 }
@@ -197,7 +237,11 @@ pub(super) fn judge_lost_session<S: Subject>(cx: &mut Context<'_, S>, unused_ns:
 /// Asks the member whose turn it is for what it knows by itself. Only checks see the answer.
 fn look_at_member<S: Subject>(turn: usize, query: &Bytes, context: &mut ClientContext<'_, S>) {
     let Some(to) = context.nodes.get(turn % context.nodes.len().max(1)).copied() else { return };
-    let request = if turn.is_multiple_of(11) { Request::Members } else { Request::LocalQuery { query: query.clone() } };
+    let request = if turn.is_multiple_of(11) {
+        Request::Members
+    } else {
+        Request::LocalQuery { query: query.clone() }
+    };
     context.wishes.push(ClientAction::Send { to, handle: 0, request });
 }
 

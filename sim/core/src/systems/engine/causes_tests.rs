@@ -32,11 +32,16 @@ const BRIEF: &str = r#"Scenario(
 )"#;
 
 fn plan(seed: u64) -> Arc<Plan> {
-    Arc::new(Plan::draw("brief", &Scenario::parse("brief.ron", BRIEF).expect("a valid scenario"), seed))
+    Arc::new(Plan::draw(
+        "brief",
+        &Scenario::parse("brief.ron", BRIEF).expect("a valid scenario"),
+        seed,
+    ))
 }
 
 fn run(seed: u64, observer: &mut dyn Observer<Node<Machine>>) {
-    let run = Run::new(plan(seed), KvSubject, Options::default(), observer).expect("valid settings");
+    let run =
+        Run::new(plan(seed), KvSubject, Options::default(), observer).expect("valid settings");
     assert_eq!(run.finish(observer).violation, None, "seed {seed}");
 }
 
@@ -69,14 +74,25 @@ impl Twin {
         match message.body {
             Body::Appended { matched } => {
                 let causes = causes.expect("an acknowledgement has a cause");
-                assert_eq!(self.appends.get(&causes.decision), Some(&(from, matched.0)), "{causes:?}");
+                assert_eq!(
+                    self.appends.get(&causes.decision),
+                    Some(&(from, matched.0)),
+                    "{causes:?}"
+                );
                 assert_eq!(Some(causes.release.unwrap_or(causes.decision)), input, "{causes:?}");
                 self.waited.extend(causes.release.map(|_| causes));
             }
             Body::Heartbeat { commit } if commit.0 > 0 => {
                 let causes = causes.expect("a commit index has a cause");
-                let first = self.commits.iter().find(|(node, index, _)| *node == from && *index >= commit.0);
-                assert_eq!((Some(causes.decision), causes.release), (first.map(|(.., input)| *input), None), "{causes:?}");
+                let first = self
+                    .commits
+                    .iter()
+                    .find(|(node, index, _)| *node == from && *index >= commit.0);
+                assert_eq!(
+                    (Some(causes.decision), causes.release),
+                    (first.map(|(.., input)| *input), None),
+                    "{causes:?}"
+                );
                 self.told += 1;
             }
             _ => {}
@@ -117,7 +133,12 @@ fn messages_point_to_the_input_that_decided_about_them() {
     for seed in 0..4 {
         let mut twin = Twin::default();
         run(seed, &mut twin);
-        assert!(twin.waited.len() > 20 && twin.told > 20, "seed {seed}: {} waited, {} told", twin.waited.len(), twin.told);
+        assert!(
+            twin.waited.len() > 20 && twin.told > 20,
+            "seed {seed}: {} waited, {} told",
+            twin.waited.len(),
+            twin.told
+        );
     }
 }
 
@@ -128,7 +149,8 @@ fn evidence_has_the_decision_then_the_sync_then_the_message() {
     run(7, &mut twin);
     let Numbers { event, decision, release } = twin.waited[twin.waited.len() / 2];
     let judged = Evidence { event, at_ns: 0, node: 1, what: "acknowledged too early".to_owned() };
-    let violation = Violation::new(Property::AcknowledgedDurable, "made up".to_owned()).because([judged]);
+    let violation =
+        Violation::new(Property::AcknowledgedDurable, "made up".to_owned()).because([judged]);
     let mut recorder = Recorder::of(&plan(7), None).explaining(violation);
     run(7, &mut recorder);
     let evidence = recorder.evidence();

@@ -12,10 +12,15 @@ use crate::run::clients::all::Clients;
 use crate::system::WrongAnswer;
 
 /// Judges the history by the order of the log, if the subject can. That makes a search needless.
-pub(super) fn judge<S: Subject>(subject: &S, judge: &Judge, clients: &Clients<S>) -> Option<WrongAnswer> {
+pub(super) fn judge<S: Subject>(
+    subject: &S,
+    judge: &Judge,
+    clients: &Clients<S>,
+) -> Option<WrongAnswer> {
     let log_judge = subject.log_judge()?;
     let log = Vec::from_iter(in_log_order(judge, clients).into_iter().map(|(_, placed)| placed));
-    let (at, violation) = respects_real_time(&subject.model(), &log).and_then(|()| log_judge.judge(&log)).err()?;
+    let (at, violation) =
+        respects_real_time(&subject.model(), &log).and_then(|()| log_judge.judge(&log)).err()?;
     Some(WrongAnswer::new(violation, Some(log[at].operation.returned_at)))
 }
 
@@ -25,21 +30,30 @@ pub(super) fn text<S: Subject>(subject: &S, judge: &Judge, clients: &Clients<S>)
     for (place, (position, _)) in (0..).zip(in_log_order(judge, clients)) {
         witness[position] = Some(place);
     }
-    subject.write_history(&History::new(clients.history().iter().cloned().collect()).ok()?, &witness)
+    subject
+        .write_history(&History::new(clients.history().iter().cloned().collect()).ok()?, &witness)
 }
 
-/// The operations that have a place in the log, in its order, each after its position in the history. Reads of a state follow the
-/// write that made it, in the order in which they began.
-fn in_log_order<'a, S: Subject>(judge: &Judge, clients: &'a Clients<S>) -> Vec<(usize, Placed<'a, S::Model>)> {
+/// The operations that have a place in the log, in its order, each after its position in the
+/// history. Reads of a state follow the write that made it, in the order in which they began.
+fn in_log_order<'a, S: Subject>(
+    judge: &Judge,
+    clients: &'a Clients<S>,
+) -> Vec<(usize, Placed<'a, S::Model>)> {
     let mut places = Vec::new();
-    for (position, (source, operation)) in clients.sources().zip(clients.history().iter()).enumerate() {
+    for (position, (source, operation)) in
+        clients.sources().zip(clients.history().iter()).enumerate()
+    {
         let place = match *source {
-            Source::Command { session, sequence } => judge.applied_at.get(&(session.0, sequence)).map(|index| (*index, false)),
+            Source::Command { session, sequence } => {
+                judge.applied_at.get(&(session.0, sequence)).map(|index| (*index, false))
+            }
             Source::Applied(index) => Some((index.0, false)),
             Source::Answered(index) => Some((index.0, true)),
             Source::Nowhere => None,
         };
-        places.extend(place.map(|(index, is_read)| (position, Placed { index, is_read, operation })));
+        places
+            .extend(place.map(|(index, is_read)| (position, Placed { index, is_read, operation })));
     }
     places.sort_by_key(|(_, placed)| (placed.index, placed.is_read, placed.operation.invoked_at));
     places

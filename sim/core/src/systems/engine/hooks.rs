@@ -30,9 +30,12 @@ use crate::plan::Plan;
 use crate::run::clients::ClientAction;
 use crate::run::context::Context;
 use crate::run::settings::SettingsError;
-use crate::system::{Abilities, ArenaAction, FIRST_ALARM, Hooks, Notice, Proposal, Setup, Standing, SystemKind};
+use crate::system::{
+    Abilities, ArenaAction, FIRST_ALARM, Hooks, Notice, Proposal, Setup, Standing, SystemKind,
+};
 
-/// The kind of the alarm at which the operator looks after a node that has lost its disk. Traces contain it.
+/// The kind of the alarm at which the operator looks after a node that has lost its disk. Traces
+/// contain it.
 pub(super) const RENEWAL_ALARM: u8 = FIRST_ALARM;
 
 /// The kind of the alarm at which folders are copied. Traces contain it.
@@ -86,7 +89,10 @@ impl<S: Subject> EngineHooks<S> {
         for node in 1..=plan.nodes {
             let mut raft = settings::engine(&plan, node)?;
             change(node, &mut raft);
-            nodes.push((NodeId(node), NodeConfig { raft, machine: databases::empty(&plan, subject) }));
+            nodes.push((
+                NodeId(node),
+                NodeConfig { raft, machine: databases::empty(&plan, subject) },
+            ));
         }
         let hooks = Self {
             subject: subject.clone(),
@@ -108,16 +114,26 @@ impl<S: Subject> EngineHooks<S> {
             drills: 0,
             steps: drills::Steps::default(),
         };
-        let of_cluster = |id: &u64| abilities.has_driver && settings::uses_cluster_client(&plan, *id);
+        let of_cluster =
+            |id: &u64| abilities.has_driver && settings::uses_cluster_client(&plan, *id);
         Ok(Setup {
             hooks,
             judge: Self::new_judge,
             nodes,
             settings: crate::run::settings::world(&plan),
             driver: Some(settings::driver(&plan)),
-            cluster_clients: plan.clients.iter().map(|client| client.id).filter(of_cluster).collect(),
+            cluster_clients: plan
+                .clients
+                .iter()
+                .map(|client| client.id)
+                .filter(of_cluster)
+                .collect(),
             cannot: SystemKind::BareNodes.row().cannot,
-            ignored: if abilities.has_driver { Vec::new() } else { plan.engine.changed_in_driver() },
+            ignored: if abilities.has_driver {
+                Vec::new()
+            } else {
+                plan.engine.changed_in_driver()
+            },
             plan,
         })
     }
@@ -125,7 +141,8 @@ impl<S: Subject> EngineHooks<S> {
     fn new_judge(&self, plan: &Plan, watch: Watch) -> Judge {
         let mut judge = Judge::new(plan, watch);
         judge.disk_ops.take_if(|_| !self.subject.has_drills());
-        judge.nodes.driver = Some(settings::driver(plan)).filter(|driver| self.abilities.has_driver && driver.older_nodes > 0);
+        judge.nodes.driver = Some(settings::driver(plan))
+            .filter(|driver| self.abilities.has_driver && driver.older_nodes > 0);
         judge
     }
 
@@ -170,14 +187,21 @@ impl<S: Subject> Hooks<S> for EngineHooks<S> {
                 }
             }
             Notice::Answered(from, reply) => self.admin_request_answered(cx, from, reply),
-            Notice::ClientActs(ClientAction::LostSession { unused_ns }) => judge_lost_session(cx, *unused_ns),
-            Notice::ClientActs(ClientAction::SendLate { request: Request::Command { session, sequence, .. }, .. }) => {
+            Notice::ClientActs(ClientAction::LostSession { unused_ns }) => {
+                judge_lost_session(cx, *unused_ns)
+            }
+            Notice::ClientActs(ClientAction::SendLate {
+                request: Request::Command { session, sequence, .. },
+                ..
+            }) => {
                 cx.judge.marks.sent_late(session.0, *sequence);
             }
             Notice::ClientActs(_) => {}
             Notice::Began | Notice::Alarm(BACKUP_ALARM, _) => self.back_up(cx),
             Notice::Alarm(RENEWAL_ALARM, node) => self.renew(cx, node.into()),
-            Notice::Alarm(kind, _) => unreachable!("found an alarm of kind {kind}, expected one that the engine has set"),
+            Notice::Alarm(kind, _) => {
+                unreachable!("found an alarm of kind {kind}, expected one that the engine has set")
+            }
             Notice::FaultBegins(what, nodes) => self.outages.fault_began(what, nodes),
             Notice::ArenaActs(action) => {
                 self.copy_databases(cx);
@@ -202,9 +226,8 @@ impl<S: Subject> Hooks<S> for EngineHooks<S> {
 
     fn agrees(&mut self, cx: &mut Context<'_, S>, proposal: Proposal<'_>) -> bool {
         match proposal {
-            Proposal::DiskFault(node, fault) => {
-                !cx.excuses(Excuse::LostMemory, !self.admit_despite_operator_errors(cx, node, fault))
-            }
+            Proposal::DiskFault(node, fault) => !cx
+                .excuses(Excuse::LostMemory, !self.admit_despite_operator_errors(cx, node, fault)),
             Proposal::Start(node) => self.prepare_folder(cx, node),
             Proposal::Restart(_) | Proposal::StopClients => true,
             Proposal::End { is_overdue } => self.go_silent(cx, is_overdue),

@@ -63,7 +63,8 @@ use crate::world::{Observer, World};
 
 /// Bare nodes with the bundled key-value store.
 #[must_use]
-#[inline(never)] // Otherwise each caller would compile the runs again, at its own level of optimisation.
+// Otherwise each caller would compile the runs again, at its own level of optimisation.
+#[inline(never)]
 pub fn key_value() -> &'static dyn AnySystem {
     &KvSubject
 }
@@ -115,7 +116,12 @@ impl<S: Subject> System for S {
         self.for_one_run()
     }
 
-    fn set_up(&self, plan: Arc<Plan>, how: How, arena: Abilities) -> Result<Setup<S>, SettingsError> {
+    fn set_up(
+        &self,
+        plan: Arc<Plan>,
+        how: How,
+        arena: Abilities,
+    ) -> Result<Setup<S>, SettingsError> {
         let change = |_: u64, config: &mut Config| {
             #[cfg(feature = "mutants")]
             {
@@ -140,7 +146,11 @@ impl<S: Subject> System for S {
         self.log_judge().is_none().then(|| self.model())
     }
 
-    fn operation_words(&self, input: &<S::Model as Model>::Input, output: Option<&<S::Model as Model>::Output>) -> String {
+    fn operation_words(
+        &self,
+        input: &<S::Model as Model>::Input,
+        output: Option<&<S::Model as Model>::Output>,
+    ) -> String {
         words_of(&self.model(), input, output)
     }
 

@@ -13,8 +13,8 @@ use crate::run::settings::SettingsError;
 use crate::scenario::What;
 use crate::scenario::check::OLDER_RELEASES;
 
-/// The kinds of messages of each older release. They have added snapshots, membership changes, leadership transfers, reads at
-/// followers, and witnesses.
+/// The kinds of messages of each older release. They have added snapshots, membership changes,
+/// leadership transfers, reads at followers, and witnesses.
 const OLDER_KINDS: [u64; OLDER_RELEASES] = [KINDS_AT_FIRST, 21, KINDS_WITH_CHANGES, 25, 27, 28];
 
 /// The port on which every node listens.
@@ -84,16 +84,23 @@ pub fn driver(plan: &Plan) -> DriverLimits {
         batch_requests_max: count(engine.batch_requests_max),
         older_nodes: count(engine.older_nodes),
         // No release can bootstrap a cluster with witnesses unless it knows them.
-        older_kinds: if engine.witnesses > 0 { older_kinds.max(KINDS_WITH_WITNESSES) } else { older_kinds },
+        older_kinds: if engine.witnesses > 0 {
+            older_kinds.max(KINDS_WITH_WITNESSES)
+        } else {
+            older_kinds
+        },
         older_again: engine.older_again,
         is_tight: engine.tight_driver,
     }
 }
 
-/// True if a client leaves the search for the leader to the driver's client of the whole cluster, where there is one. Permanent faults
-/// other than kills may leave a leader without a quorum, which such a client would ask again and again.
+/// True if a client leaves the search for the leader to the driver's client of the whole cluster,
+/// where there is one. Permanent faults other than kills may leave a leader without a quorum, which
+/// such a client would ask again and again.
 #[must_use]
 pub fn uses_cluster_client(plan: &Plan, client: u64) -> bool {
-    let is_permanent = |fault: &plan::Fault| fault.ends == plan::Ends::Never && !matches!(fault.what, What::Kill(_));
+    let is_permanent = |fault: &plan::Fault| {
+        fault.ends == plan::Ends::Never && !matches!(fault.what, What::Kill(_))
+    };
     plan.engine.cluster_clients && client.is_multiple_of(2) && !plan.faults.iter().any(is_permanent)
 }

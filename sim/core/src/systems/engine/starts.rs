@@ -14,7 +14,8 @@ use crate::run::context::Context;
 use crate::scenario::Mark;
 
 impl<S: Subject> EngineHooks<S> {
-    /// Lets a node's folder meet its operator errors. Returns false if the node has lost its disk, and starts later with another one.
+    /// Lets a node's folder meet its operator errors. Returns false if the node has lost its disk,
+    /// and starts later with another one.
     pub(super) fn prepare_folder(&mut self, cx: &mut Context<'_, S>, node: NodeId) -> bool {
         if self.is_lost(node.0) {
             self.renew(cx, node.0);
@@ -29,8 +30,8 @@ impl<S: Subject> EngineHooks<S> {
         true
     }
 
-    /// Notes that a node has read its disk. After the first time an empty folder means a lost log, so the node may no longer start
-    /// a new one.
+    /// Notes that a node has read its disk. After the first time an empty folder means a lost log,
+    /// so the node may no longer start a new one.
     pub(super) fn came_up(&mut self, cx: &mut Context<'_, S>, node: NodeId) {
         let applied = cx.with_process(node, |process| Some(process.applier()?.applied())).flatten();
         self.restored.insert(node, applied.unwrap_or_default());
@@ -52,7 +53,10 @@ impl<S: Subject> EngineHooks<S> {
 /// Judges nodes that came up with a log that no node has written in this form.
 fn judge_comebacks<S: Subject>(cx: &mut Context<'_, S>) {
     for (node, at_ns, promised_index) in std::mem::take(&mut cx.judge.doubtful) {
-        let Some((last_index, damaged)) = cx.with_process(NodeId(node), damage_reported).flatten() else { continue };
+        let Some((last_index, damaged)) = cx.with_process(NodeId(node), damage_reported).flatten()
+        else {
+            continue;
+        };
         let came_back = CameBack { node, at_ns, last_index, promised_index, damaged };
         match came_back.judge() {
             Ok(()) => cx.judge.sight.marks.hit(Mark::RotReported),
@@ -65,6 +69,8 @@ fn judge_comebacks<S: Subject>(cx: &mut Context<'_, S>) {
 fn damage_reported<M: squall_raft::applier::StateMachine>(process: &Node<M>) -> Option<(u64, u64)> {
     let log = process.core()?.log();
     let last = log.last().index.0;
-    let damaged = (1..=last).filter(|index| matches!(log.payload(LogIndex(*index)), View::Damaged(_))).count();
+    let damaged = (1..=last)
+        .filter(|index| matches!(log.payload(LogIndex(*index)), View::Damaged(_)))
+        .count();
     Some((last, damaged as u64))
 }

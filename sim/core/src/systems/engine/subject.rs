@@ -1,7 +1,9 @@
-//! The system under test: a state machine, the requests of its clients, and the model that judges it.
+//! The system under test: a state machine, the requests of its clients, and the model that judges
+//! it.
 //!
-//! [`KvSubject`] is the bundled one. To test another state machine, implement [`Subject`]: it maps planned operations
-//! to commands and queries, and its model defines the correct answers. Read next: [`crate::run::clients`].
+//! [`KvSubject`] is the bundled one. To test another state machine, implement [`Subject`]: it maps
+//! planned operations to commands and queries, and its model defines the correct answers. Read
+//! next: [`crate::run::clients`].
 
 use bytes::Bytes;
 use squall_checkers::format::jsonl;
@@ -32,26 +34,28 @@ pub trait Subject: Clone + Send + 'static {
         self.clone()
     }
 
-    /// An empty state machine that [persists](StateMachine::persist) its state, for runs with the setting `database`. The default is
-    /// [`Self::machine`].
+    /// An empty state machine that [persists](StateMachine::persist) its state, for runs with the
+    /// setting `database`. The default is [`Self::machine`].
     fn database(&self) -> Self::Machine {
         self.machine()
     }
 
-    /// The same for runs that also have the fault `LightSnapshots`. The default is [`Self::database`].
+    /// The same for runs that also have the fault `LightSnapshots`. The default is
+    /// [`Self::database`].
     fn light_database(&self) -> Self::Machine {
         self.database()
     }
 
-    /// The database that a restart would open if its node crashed now. `None` if this one has never persisted its state: the node
-    /// then finds the database from which it started.
+    /// The database that a restart would open if its node crashed now. `None` if this one has never
+    /// persisted its state: the node then finds the database from which it started.
     fn after_crash(&self, database: &Self::Machine) -> Option<Self::Machine> {
         let _ = database;
         None
     }
 
-    /// The same state machine, for runs with the setting `refused_snapshots_ppm`. In so many of a million states it refuses a later
-    /// [part](StateMachine::save) of a snapshot. If that is all of them, it has no snapshots. The default refuses nothing.
+    /// The same state machine, for runs with the setting `refused_snapshots_ppm`. In so many of a
+    /// million states it refuses a later [part](StateMachine::save) of a snapshot. If that is all
+    /// of them, it has no snapshots. The default refuses nothing.
     fn refusing_snapshots(&self, machine: Self::Machine, ppm: u64) -> Self::Machine {
         let _ = ppm;
         machine
@@ -60,23 +64,39 @@ pub trait Subject: Clone + Send + 'static {
     /// The model.
     fn model(&self) -> Self::Model;
 
-    /// Turns a planned operation into a request. `seen` is the value that this client last read or wrote at that key.
-    fn ask(&self, operation: &Operation, seen: Option<&Bytes>) -> Ask<<Self::Model as Model>::Input>;
+    /// Turns a planned operation into a request. `seen` is the value that this client last read or
+    /// wrote at that key.
+    fn ask(
+        &self,
+        operation: &Operation,
+        seen: Option<&Bytes>,
+    ) -> Ask<<Self::Model as Model>::Input>;
 
-    /// Returns whether the state machine also answers a query that comes as a command. The default is false.
+    /// Returns whether the state machine also answers a query that comes as a command. The default
+    /// is false.
     fn applies_queries(&self) -> bool {
         false
     }
 
     /// Decodes an answer. `None` if this input cannot get such an answer.
-    fn answer(&self, input: &<Self::Model as Model>::Input, bytes: &Bytes) -> Option<<Self::Model as Model>::Output>;
+    fn answer(
+        &self,
+        input: &<Self::Model as Model>::Input,
+        bytes: &Bytes,
+    ) -> Option<<Self::Model as Model>::Output>;
 
     /// The value that the client has now seen at the key. `None` if this answer does not tell.
-    fn seen(&self, input: &<Self::Model as Model>::Input, output: &<Self::Model as Model>::Output) -> Option<Option<Bytes>>;
+    fn seen(
+        &self,
+        input: &<Self::Model as Model>::Input,
+        output: &<Self::Model as Model>::Output,
+    ) -> Option<Option<Bytes>>;
 
-    /// The clients' history as text, with the order of the operations in the log. `None` if there is no format for it.
+    /// The clients' history as text, with the order of the operations in the log. `None` if there
+    /// is no format for it.
     ///
-    /// For a model with a [`Spelling`](squall_checkers::format::spelling::Spelling), [`jsonl::write`] does this.
+    /// For a model with a [`Spelling`](squall_checkers::format::spelling::Spelling),
+    /// [`jsonl::write`] does this.
     fn write_history(&self, history: &HistoryOf<Self>, witness: &[Option<u64>]) -> Option<String> {
         let _ = (history, witness);
         None
@@ -95,7 +115,8 @@ pub trait Subject: Clone + Send + 'static {
 }
 
 /// The history of a subject's clients.
-pub type HistoryOf<S> = History<<<S as Subject>::Model as Model>::Input, <<S as Subject>::Model as Model>::Output>;
+pub type HistoryOf<S> =
+    History<<<S as Subject>::Model as Model>::Input, <<S as Subject>::Model as Model>::Output>;
 
 /// A planned operation as a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -164,7 +185,9 @@ impl Subject for KvSubject {
         match (input, Answer::decode(bytes)?) {
             (Input::Get { .. }, Answer::Value(value)) => Some(Output::Value(value)),
             (Input::Put { .. } | Input::Append { .. }, Answer::Done) => Some(Output::Done),
-            (Input::Cas { .. } | Input::Delete { .. }, Answer::Changed(changed)) => Some(Output::Changed(changed)),
+            (Input::Cas { .. } | Input::Delete { .. }, Answer::Changed(changed)) => {
+                Some(Output::Changed(changed))
+            }
             _ => None,
         }
     }

@@ -11,8 +11,12 @@ use crate::run::sight::position;
 use crate::system::Survey;
 use crate::world::WorldEvent;
 
-/// Counts rotations, truncations, votes and commits. `of_node` finds a node's observation in a report.
-pub fn of<P: Process + 'static>(plan: &Plan, of_node: fn(&P::Observation) -> Option<&Observation>) -> Survey<P> {
+/// Counts rotations, truncations, votes and commits. `of_node` finds a node's observation in a
+/// report.
+pub fn of<P: Process + 'static>(
+    plan: &Plan,
+    of_node: fn(&P::Observation) -> Option<&Observation>,
+) -> Survey<P> {
     // The base index of every segment that each node has made.
     let mut bases = Vec::from_iter((0..plan.nodes).map(|_| Vec::new()));
     Box::new(move |event, facts| match *event {
@@ -23,11 +27,16 @@ pub fn of<P: Process + 'static>(plan: &Plan, of_node: fn(&P::Observation) -> Opt
         }
         WorldEvent::Observed { node, observation } => match of_node(observation).copied() {
             Some(Observation::Truncated { last, .. }) => {
-                facts.truncations_over_segments +=
-                    u64::from(bases[position(node.0)].last().is_some_and(|base| last.next() < *base));
+                facts.truncations_over_segments += u64::from(
+                    bases[position(node.0)].last().is_some_and(|base| last.next() < *base),
+                );
             }
-            Some(Observation::Voted { candidate, .. }) => facts.votes += u64::from(candidate != node),
-            Some(Observation::Committed { index, .. }) => facts.commits = facts.commits.max(index.0),
+            Some(Observation::Voted { candidate, .. }) => {
+                facts.votes += u64::from(candidate != node)
+            }
+            Some(Observation::Committed { index, .. }) => {
+                facts.commits = facts.commits.max(index.0)
+            }
             _ => {}
         },
         _ => {}

@@ -1,7 +1,7 @@
 //! A node's own view of the cluster, as data and as text.
 //!
-//! `replay --state-at` prints it, and a liveness failure has it as evidence. Not here: the cluster as seen from outside
-//! ([`crate::run::cluster`]).
+//! `replay --state-at` prints it, and a liveness failure has it as evidence. Not here: the cluster
+//! as seen from outside ([`crate::run::cluster`]).
 
 use serde::{Serialize, Serializer};
 use squall_raft::applier::StateMachine;
@@ -52,7 +52,8 @@ struct OwnView {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 struct FollowerRecord {
     node: u64,
-    /// The time on the leader's clock since the follower answered a new heartbeat, or since the leadership began.
+    /// The time on the leader's clock since the follower answered a new heartbeat, or since the
+    /// leadership began.
     heard_ns_ago: Option<u64>,
     /// The latest heartbeat round that the follower answered, and the latest one that was sent.
     round_answered: u64,
@@ -67,10 +68,16 @@ struct FollowerRecord {
     bound_by: Vec<&'static str>,
 }
 
-/// The view of a node, with a line for itself and one for each follower that it leads. `None` while it reads its disk.
-pub(super) fn of<M: StateMachine>(process: &Node<M>, now: Option<LocalTime>) -> Option<system::View> {
+/// The view of a node, with a line for itself and one for each follower that it leads. `None` while
+/// it reads its disk.
+pub(super) fn of<M: StateMachine>(
+    process: &Node<M>,
+    now: Option<LocalTime>,
+) -> Option<system::View> {
     let view = OwnView::of(process, now)?;
-    let lines = std::iter::once(view.line()).chain(view.followers.iter().map(FollowerRecord::line)).collect();
+    let lines = std::iter::once(view.line())
+        .chain(view.followers.iter().map(FollowerRecord::line))
+        .collect();
     Some(system::View { lines, fields: serde_json::to_value(&view).ok()? })
 }
 
@@ -114,16 +121,27 @@ impl OwnView {
         let Self { durable_index, commit_index, applied_index, .. } = self;
         let role = match self.role {
             RoleKind::Leader => "leads".to_owned(),
-            RoleKind::Follower => self.leader.map_or_else(|| "knows no leader".to_owned(), |leader| format!("follows n{leader}")),
-            RoleKind::PreCandidate => format!("asks for pre-votes and has those of {}", listed(&self.granted)),
-            RoleKind::Candidate => format!("campaigns and has the votes of {}", listed(&self.granted)),
+            RoleKind::Follower => self.leader.map_or_else(
+                || "knows no leader".to_owned(),
+                |leader| format!("follows n{leader}"),
+            ),
+            RoleKind::PreCandidate => {
+                format!("asks for pre-votes and has those of {}", listed(&self.granted))
+            }
+            RoleKind::Candidate => {
+                format!("campaigns and has the votes of {}", listed(&self.granted))
+            }
         };
-        let vote = self.vote.map_or_else(|| "has not voted".to_owned(), |vote| format!("voted for n{vote}"));
-        let blocked = self.blocked.as_ref().map_or_else(String::new, |blocked| format!("; {blocked}"));
+        let vote = self
+            .vote
+            .map_or_else(|| "has not voted".to_owned(), |vote| format!("voted for n{vote}"));
+        let blocked =
+            self.blocked.as_ref().map_or_else(String::new, |blocked| format!("; {blocked}"));
         format!(
-            "{role} in term {term}, {vote}: log {first_term}.{first_index} to {last_term}.{last_index}, \
-             durable up to {durable_index}, committed up to {commit_index}, applied up to {applied_index}{blocked}; \
-             waiting: {} writes, {} reads, {} messages",
+            "{role} in term {term}, {vote}: log {first_term}.{first_index} to \
+             {last_term}.{last_index}, durable up to {durable_index}, committed up to \
+             {commit_index}, applied up to {applied_index}{blocked}; waiting: {} writes, {} reads, \
+             {} messages",
             self.waiting_writes, self.waiting_reads, self.unsent_messages
         )
     }
@@ -147,17 +165,22 @@ impl FollowerRecord {
     }
 
     fn line(&self) -> String {
-        let Self { node, round_answered, round_sent, matched_index, next_index, in_flight_max, .. } = self;
+        let Self {
+            node, round_answered, round_sent, matched_index, next_index, in_flight_max, ..
+        } = self;
         // Microseconds are exact enough, and shorter.
-        let heard = self.heard_ns_ago.map_or_else(String::new, |ns| format!(" {} ago", Nanos(ns / 1_000 * 1_000)));
+        let heard = self
+            .heard_ns_ago
+            .map_or_else(String::new, |ns| format!(" {} ago", Nanos(ns / 1_000 * 1_000)));
         let in_flight = match self.in_flight {
             Some(in_flight) => format!("{in_flight} of {in_flight_max} appends in flight"),
             None => "looks for the point of agreement".to_owned(),
         };
-        let limits: String = self.bound_by.iter().map(|limit| format!(", bound by {limit}")).collect();
+        let limits: String =
+            self.bound_by.iter().map(|limit| format!(", bound by {limit}")).collect();
         format!(
-            "about n{node}: last heard{heard} (heartbeat {round_answered} of {round_sent}), equal up to {matched_index}, \
-             next entry {next_index}, {in_flight}{limits}"
+            "about n{node}: last heard{heard} (heartbeat {round_answered} of {round_sent}), equal \
+             up to {matched_index}, next entry {next_index}, {in_flight}{limits}"
         )
     }
 }

@@ -1,6 +1,7 @@
 //! The engine's events as text, and their parts in chains of causes.
 //!
-//! Not here: the lines of a trace ([`crate::run::text`]), and the state of a node ([`super::view`]).
+//! Not here: the lines of a trace ([`crate::run::text`]), and the state of a node
+//! ([`super::view`]).
 
 use std::any::type_name;
 use std::fmt;
@@ -54,13 +55,17 @@ impl<M: StateMachine> Described for Node<M> {
         match *observation {
             Observation::RoleChanged { term, role } => Gist::Role(role, term.0),
             Observation::TermAdopted { term } => Gist::Term(term.0),
-            Observation::Recovered { term, last, .. } => Gist::Recovered(term.0, (last.term.0, last.index.0)),
+            Observation::Recovered { term, last, .. } => {
+                Gist::Recovered(term.0, (last.term.0, last.index.0))
+            }
             Observation::Appended { id, .. } => Gist::Appended(id.term.0, id.index.0),
             Observation::Truncated { last, .. } => Gist::Truncated(last.0),
             Observation::Purged { through } => Gist::Purged(through.0),
             Observation::LogReplaced { last, .. } => Gist::Replaced(last.term.0, last.index.0),
             Observation::Committed { index, .. } => Gist::Committed(index.0),
-            Observation::Admitted { .. } | Observation::LimitBound { .. } | Observation::Fetched { .. } => Gist::Routine,
+            Observation::Admitted { .. }
+            | Observation::LimitBound { .. }
+            | Observation::Fetched { .. } => Gist::Routine,
             _ if observation.audience() == Audience::Requests => Gist::Routine,
             _ => Gist::Rare,
         }
@@ -72,7 +77,8 @@ impl<M: StateMachine> Described for Node<M> {
 
     fn wire_bytes(message: &Message) -> u64 {
         let mut bytes = bytes::BytesMut::new();
-        codec::encode_message(message, &codec::Limits::default(), &mut bytes).map_or(0, |()| bytes.len() as u64)
+        codec::encode_message(message, &codec::Limits::default(), &mut bytes)
+            .map_or(0, |()| bytes.len() as u64)
     }
 
     fn view(&self, now: Option<LocalTime>) -> Option<View> {
@@ -83,18 +89,29 @@ impl<M: StateMachine> Described for Node<M> {
     fn meaning(message: &Message) -> Meaning {
         let envelope = message.envelope;
         // The last number is the last index of an append, and 0 for a vote.
-        let question = |asker, end| Question { asker, numbers: [envelope.term.0, envelope.session.into(), envelope.round, end] };
+        let question = |asker, end| Question {
+            asker,
+            numbers: [envelope.term.0, envelope.session.into(), envelope.round, end],
+        };
         let asked = |end| Some(question(envelope.from.node, end));
         let (asks, waits) = match message.body {
             Body::Append { .. } => (asked(message.label().last_index), Waits::Nothing),
             Body::RequestVote { .. } => (asked(0), Waits::Campaign),
             Body::Heartbeat { commit } => (None, Waits::Commit(commit.0)),
-            Body::Appended { matched } => (None, Waits::Answer(question(envelope.to.node, matched.0))),
+            Body::Appended { matched } => {
+                (None, Waits::Answer(question(envelope.to.node, matched.0)))
+            }
             Body::Vote { granted: true } => (None, Waits::Answer(question(envelope.to.node, 0))),
-            Body::Rejected { .. } | Body::HeartbeatAck { .. } | Body::Vote { granted: false } => (None, Waits::Refusal),
+            Body::Rejected { .. } | Body::HeartbeatAck { .. } | Body::Vote { granted: false } => {
+                (None, Waits::Refusal)
+            }
             _ => (None, Waits::Nothing),
         };
-        Meaning { asks, tells_commit: matches!(message.body, Body::Append { .. } | Body::Heartbeat { .. }), waits }
+        Meaning {
+            asks,
+            tells_commit: matches!(message.body, Body::Append { .. } | Body::Heartbeat { .. }),
+            waits,
+        }
     }
 
     fn reported(node: NodeId, observation: &Observation) -> Option<Reported> {
@@ -110,14 +127,23 @@ impl<M: StateMachine> Described for Node<M> {
 impl Clients {
     /// As [`line()`](crate::run::text::line), with these numbers.
     #[must_use]
-    pub fn line<S: StateMachine>(&self, at_ns: u64, number: u64, event: &WorldEvent<'_, Node<S>>) -> Option<String> {
+    pub fn line<S: StateMachine>(
+        &self,
+        at_ns: u64,
+        number: u64,
+        event: &WorldEvent<'_, Node<S>>,
+    ) -> Option<String> {
         self.line_of(at_ns, number, event)
     }
 }
 
 /// The line of an event. `None` if the event only repeats another line in other words.
 #[must_use]
-pub fn line<S: StateMachine>(at_ns: u64, number: u64, event: &WorldEvent<'_, Node<S>>) -> Option<String> {
+pub fn line<S: StateMachine>(
+    at_ns: u64,
+    number: u64,
+    event: &WorldEvent<'_, Node<S>>,
+) -> Option<String> {
     Clients::default().line_of(at_ns, number, event)
 }
 
@@ -137,21 +163,37 @@ pub enum Payloads {
 }
 
 impl Payloads {
-    #[expect(clippy::disallowed_methods, reason = "both names come from one compiler, and `M` may have no `TypeId`")]
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "both names come from one compiler, and `M` may have no `TypeId`"
+    )]
     fn of<M>() -> Self {
         if type_name::<M>() == type_name::<Kv>() { Self::KeyValue } else { Self::Bytes }
     }
 
     fn command(self, bytes: &Bytes) -> String {
-        self.text(bytes, |own, bytes| own.command(bytes), |bytes| Operation::decode(bytes).as_ref().map(kv_operation))
+        self.text(
+            bytes,
+            |own, bytes| own.command(bytes),
+            |bytes| Operation::decode(bytes).as_ref().map(kv_operation),
+        )
     }
 
     fn answer(self, bytes: &Bytes) -> String {
-        self.text(bytes, |own, bytes| own.answer(bytes), |bytes| Answer::decode(bytes).as_ref().map(kv_answer))
+        self.text(
+            bytes,
+            |own, bytes| own.answer(bytes),
+            |bytes| Answer::decode(bytes).as_ref().map(kv_answer),
+        )
     }
 
     /// Beside a user's payloads, those of the engine show only their length.
-    fn text(self, bytes: &Bytes, own: fn(&dyn OwnWords, &Bytes) -> Option<String>, kv: fn(&Bytes) -> Option<String>) -> String {
+    fn text(
+        self,
+        bytes: &Bytes,
+        own: fn(&dyn OwnWords, &Bytes) -> Option<String>,
+        kv: fn(&Bytes) -> Option<String>,
+    ) -> String {
         let text = match (OWN_WORDS.get(), self) {
             (Some(words), _) => own(&**words, bytes).map(|text| format!("`{text}`")),
             (None, Self::KeyValue) => kv(bytes),
@@ -168,7 +210,12 @@ fn kv_operation(operation: &Operation) -> String {
         Operation::Put { key, value } => format!("{} put {}", quoted(key), quoted(value)),
         Operation::Append { key, value } => format!("{} append {}", quoted(key), quoted(value)),
         Operation::Cas { key, expected, value } => {
-            format!("{} cas {} to {}", quoted(key), expected.as_deref().map_or("absent".to_owned(), quoted), quoted(value))
+            format!(
+                "{} cas {} to {}",
+                quoted(key),
+                expected.as_deref().map_or("absent".to_owned(), quoted),
+                quoted(value)
+            )
         }
         Operation::Delete { key } => format!("{} delete", quoted(key)),
     }
@@ -197,7 +244,12 @@ fn change_text(change: &Change) -> String {
         (renewed, "is renewed"),
         (&moved, "gets an address"),
     ];
-    Vec::from_iter(lists.into_iter().flat_map(|(nodes, what)| nodes.iter().map(move |node| format!("n{node} {what}")))).join(", ")
+    Vec::from_iter(
+        lists
+            .into_iter()
+            .flat_map(|(nodes, what)| nodes.iter().map(move |node| format!("n{node} {what}"))),
+    )
+    .join(", ")
 }
 
 pub struct Requested<'a>(pub &'a Request, pub Payloads);
@@ -211,7 +263,9 @@ impl fmt::Display for Requested<'_> {
             }
             Request::Query { query } => write!(f, "query {}", self.1.command(query)),
             Request::LeaseQuery { query } => write!(f, "lease query {}", self.1.command(query)),
-            Request::FollowerQuery { query } => write!(f, "follower query {}", self.1.command(query)),
+            Request::FollowerQuery { query } => {
+                write!(f, "follower query {}", self.1.command(query))
+            }
             Request::LocalQuery { query } => write!(f, "local query {}", self.1.command(query)),
             Request::Campaign => f.write_str("campaign"),
             Request::Snapshot => f.write_str("take a snapshot"),
@@ -220,7 +274,9 @@ impl fmt::Display for Requested<'_> {
             Request::Change(change) => write!(f, "change the members: {}", change_text(change)),
             Request::Members => f.write_str("list the members"),
             Request::Status => f.write_str("status"),
-            Request::ReadSnapshot { last, offset } => write!(f, "read the snapshot up to {last} from byte {offset}"),
+            Request::ReadSnapshot { last, offset } => {
+                write!(f, "read the snapshot up to {last} from byte {offset}")
+            }
             Request::WaitApplied { index } => write!(f, "wait until {index} is applied"),
             other => write!(f, "{other:?}"),
         }
@@ -233,8 +289,12 @@ impl fmt::Display for Answered<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
             Reply::Registered { session } => write!(f, "session {session}"),
-            Reply::Applied { index, output } => write!(f, "applied at {index}: {}", self.1.answer(output)),
-            Reply::Answered { applied, output } => write!(f, "read at {applied}: {}", self.1.answer(output)),
+            Reply::Applied { index, output } => {
+                write!(f, "applied at {index}: {}", self.1.answer(output))
+            }
+            Reply::Answered { applied, output } => {
+                write!(f, "read at {applied}: {}", self.1.answer(output))
+            }
             Reply::Refused(why) => write!(f, "refused: {why}"),
             Reply::SnapshotBytes(bytes) => write!(f, "{} bytes of a snapshot", bytes.len()),
             Reply::Unknown => f.write_str("unknown"),

@@ -8,7 +8,8 @@ use squall_raft::shared::SharedVec;
 use crate::run::sight::{Sight, position};
 use crate::scenario::Mark;
 
-/// The term and the prefix hash of each entry, for each node. Entries that a node knows only from a snapshot have the term 0.
+/// The term and the prefix hash of each entry, for each node. Entries that a node knows only from a
+/// snapshot have the term 0.
 #[derive(Clone, Debug)]
 pub struct Logs(Vec<SharedVec<(u64, u64)>>);
 
@@ -31,7 +32,8 @@ impl Logs {
     pub fn see(&mut self, seen: &Observation, sight: &mut Sight) {
         match *seen {
             Observation::Append { node, term, hash, .. } => self.push(node, (term, hash)),
-            Observation::Started { node, last_index, .. } | Observation::StartedDamaged { node, last_index, .. } => {
+            Observation::Started { node, last_index, .. }
+            | Observation::StartedDamaged { node, last_index, .. } => {
                 self.shorten(node, last_index);
             }
             Observation::Truncate { node, last_index } => self.truncated(node, last_index, sight),
@@ -61,16 +63,19 @@ impl Logs {
     #[cold]
     fn truncated(&mut self, node: u64, last_index: u64, sight: &mut Sight) {
         let term = sight.cluster.get(node).map_or(0, |view| view.term);
-        let overwritten = (last_index + 1..=self.last_index(node)).any(|index| self.is_old_and_on_majority(node, index, term));
+        let overwritten = (last_index + 1..=self.last_index(node))
+            .any(|index| self.is_old_and_on_majority(node, index, term));
         sight.marks.hit(Mark::ConflictTruncated);
         sight.marks.hit_if(overwritten, Mark::OlderTermEntryOnMajorityOverwritten);
         self.shorten(node, last_index);
     }
 
-    /// Returns whether a node's entry is from an earlier term than this one, and is on a majority of the logs.
+    /// Returns whether a node's entry is from an earlier term than this one, and is on a majority
+    /// of the logs.
     fn is_old_and_on_majority(&self, node: u64, index: u64, term: u64) -> bool {
         let entry = |log: &SharedVec<(u64, u64)>| log.get(position(index)).copied();
         let Some(own) = self.0.get(position(node)).and_then(entry) else { return false };
-        own.0 < term && self.0.iter().filter(|log| entry(log) == Some(own)).count() * 2 > self.0.len()
+        own.0 < term
+            && self.0.iter().filter(|log| entry(log) == Some(own)).count() * 2 > self.0.len()
     }
 }

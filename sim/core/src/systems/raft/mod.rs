@@ -1,4 +1,5 @@
-//! The checks and marks that hold for any Raft. They see only the neutral observations of [`squall_checkers::raft`].
+//! The checks and marks that hold for any Raft. They see only the neutral observations of
+//! [`squall_checkers::raft`].
 //!
 //! Not here: the promises of our engine ([`super::engine`]).
 
@@ -43,11 +44,15 @@ impl AnyRaft {
     pub fn new(nodes: u64, has_disks: bool) -> Self {
         let checker = RaftChecker::new(&Vec::from_iter(1..=nodes));
         let raft = if has_disks { checker } else { checker.without_disks() };
-        Self { checks: RaftChecks { raft, own_terms: OwnTerms::new(nodes) }, logs: Logs::new(nodes) }
+        Self {
+            checks: RaftChecks { raft, own_terms: OwnTerms::new(nodes) },
+            logs: Logs::new(nodes),
+        }
     }
 
     /// Judges an observation and counts its marks, if checks are on.
-    #[inline(always)] // The caller knows the kind of the observation, so a single arm of each check remains.
+    // The caller knows the kind of the observation, so a single arm of each check remains.
+    #[inline(always)]
     pub fn see(&mut self, at: At, seen: &Observation, sight: &mut Sight) {
         if sight.watch.checks && sight.violation.is_none() {
             self.logs.see(seen, sight);
@@ -58,16 +63,25 @@ impl AnyRaft {
 
 pub const fn role_of(role: RoleKind) -> Role {
     match role {
-        // A pre-candidate has made no promise and has not raised its term. To the checkers it is a follower.
+        // A pre-candidate has made no promise and has not raised its term. To the checkers it is a
+        // follower.
         RoleKind::Follower | RoleKind::PreCandidate => Role::Follower,
         RoleKind::Candidate => Role::Candidate,
         RoleKind::Leader => Role::Leader,
     }
 }
 
-/// Lets permanent faults end with the safety phase, unless they keep nodes down. Raft itself promises no progress beside a node that
-/// is only half there. Returns whether the plan had such a fault.
+/// Lets permanent faults end with the safety phase, unless they keep nodes down. Raft itself
+/// promises no progress beside a node that is only half there. Returns whether the plan had such a
+/// fault.
 pub fn end_partial_faults(plan: &mut Plan) -> bool {
-    let partial = plan.faults.iter_mut().filter(|fault| !matches!(fault.what, What::Kill(_) | What::PowerLoss(_)));
-    partial.filter(|fault| fault.ends == Ends::Never).map(|fault| fault.ends = Ends::WithPhase).count() > 0
+    let partial = plan
+        .faults
+        .iter_mut()
+        .filter(|fault| !matches!(fault.what, What::Kill(_) | What::PowerLoss(_)));
+    partial
+        .filter(|fault| fault.ends == Ends::Never)
+        .map(|fault| fault.ends = Ends::WithPhase)
+        .count()
+        > 0
 }

@@ -14,8 +14,12 @@ type Outcome<T> = Result<T, Box<dyn Error + Send + Sync>>;
 
 #[tokio::main]
 async fn main() -> Outcome<()> {
-    let [_, file, address] = &Vec::from_iter(std::env::args())[..] else { return Err("usage: shop FILE ADDRESS".into()) };
-    let routes = axum::Router::new().route("/{article}", get(price).put(set_price)).with_state(Arc::new(open(file)?));
+    let [_, file, address] = &Vec::from_iter(std::env::args())[..] else {
+        return Err("usage: shop FILE ADDRESS".into());
+    };
+    let routes = axum::Router::new()
+        .route("/{article}", get(price).put(set_price))
+        .with_state(Arc::new(open(file)?));
     Ok(axum::serve(tokio::net::TcpListener::bind(address).await?, routes).await?)
 }
 
@@ -41,11 +45,21 @@ fn store(database: &Database, article: &str, price: &str) -> Outcome<()> {
 }
 
 async fn price(State(database): State<Arc<Database>>, Path(article): Path<String>) -> String {
-    on_disk(move || Ok(database.begin_read()?.open_table(PRICES)?.get(&*article)?.map_or("null".into(), |it| it.value().into())))
-        .await
+    on_disk(move || {
+        Ok(database
+            .begin_read()?
+            .open_table(PRICES)?
+            .get(&*article)?
+            .map_or("null".into(), |it| it.value().into()))
+    })
+    .await
 }
 
-async fn set_price(State(database): State<Arc<Database>>, Path(article): Path<String>, price: String) -> String {
+async fn set_price(
+    State(database): State<Arc<Database>>,
+    Path(article): Path<String>,
+    price: String,
+) -> String {
     on_disk(move || store(&database, &article, &price).map(|()| price)).await
 }
 

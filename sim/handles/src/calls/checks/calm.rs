@@ -19,10 +19,12 @@ use crate::world::WorldEvent;
 /// A cluster is calm so long after its bootstrap or an election.
 const SETTLED_NS: u64 = 700 * MS;
 
-/// A calm cluster answers within this time. It allows for one attempt at a member that is gone, and for a held command.
+/// A calm cluster answers within this time. It allows for one attempt at a member that is gone, and
+/// for a held command.
 const PROMPT_NS: u64 = 1_200 * MS;
 
-/// A slow cluster gets so many steps more to settle, and to answer. A step is a round trip, a durable write and a heartbeat.
+/// A slow cluster gets so many steps more to settle, and to answer. A step is a round trip, a
+/// durable write and a heartbeat.
 const SETTLED_STEPS: u64 = 6;
 const PROMPT_STEPS: u64 = 16;
 
@@ -39,8 +41,8 @@ pub(super) struct Calm {
     settled_ns: u64,
     /// `tend` looks at the state at least this often.
     tend_ns: u64,
-    /// The time from which nothing excuses a call. It never comes in a plan with faults, tight limits, or an election
-    /// timeout that is too short for its links and disks.
+    /// The time from which nothing excuses a call. It never comes in a plan with faults, tight
+    /// limits, or an election timeout that is too short for its links and disks.
     from_ns: u64,
     /// The last look of `tend` at each machine.
     tended_ns: Vec<u64>,
@@ -51,13 +53,16 @@ impl Calm {
     pub fn new(plan: &Plan) -> Self {
         let Plan { engine, network, disk, .. } = plan;
         let swarm = Swarm::of(plan.seed);
-        let has_default_limits = settings::engine(plan, 1).is_ok_and(|config| config.limits == Limits::default());
-        let keeps_answers = has_default_limits && engine.session_expiry.0 == 0 && !swarm.has_long_values;
+        let has_default_limits =
+            settings::engine(plan, 1).is_ok_and(|config| config.limits == Limits::default());
+        let keeps_answers =
+            has_default_limits && engine.session_expiry.0 == 0 && !swarm.has_long_values;
 
-        let is_quick =
-            network.latency.high.max(disk.fsync.high).max(disk.write.high).0 <= 10 * MS && engine.heartbeat.0 <= 100 * MS;
+        let is_quick = network.latency.high.max(disk.fsync.high).max(disk.write.high).0 <= 10 * MS
+            && engine.heartbeat.0 <= 100 * MS;
         let commit_ns = 2 * network.latency.high.0 + disk.write.high.0 + disk.fsync.high.0;
-        let has_suiting_timeout = Scale::of(plan).is_slow() && 2 * commit_ns <= engine.election_timeout.low.0;
+        let has_suiting_timeout =
+            Scale::of(plan).is_slow() && 2 * commit_ns <= engine.election_timeout.low.0;
         let step_ns = if is_quick { 0 } else { commit_ns + engine.heartbeat.0 };
         let is_mild = plan.faults.len() == 1
             && PlanExtras::of(plan).deployment.is_none_or(|it| it.join != Join::Balancer)
@@ -82,7 +87,9 @@ impl Calm {
     pub fn event(&mut self, At { ns, node, .. }: At, event: &WorldEvent<'_, Program>) {
         match *event {
             WorldEvent::Observed { observation, .. } => match *observation {
-                report::Report::Serves | report::Report::Members(..) | report::Report::Node(Observation::RoleChanged { .. }) => {
+                report::Report::Serves
+                | report::Report::Members(..)
+                | report::Report::Node(Observation::RoleChanged { .. }) => {
                     self.from_ns = self.from_ns.max(ns + self.settled_ns);
                 }
                 report::Report::Call(Report::Tends { .. }) => self.tended_ns[position(node)] = ns,
@@ -97,10 +104,15 @@ impl Calm {
 
     /// Returns whether nothing has disturbed a cluster since a time, and all its members serve.
     pub fn is_calm(&self, since_ns: u64, (cluster, origin): Cluster, roster: &Roster) -> bool {
-        let serves = |id| roster.machine_of(cluster, id).is_some_and(|machine| roster.seat(machine).serves);
-        let leader = || roster.leader().map(|leader| roster.seat(leader)).filter(|seat| seat.origin == origin);
+        let serves =
+            |id| roster.machine_of(cluster, id).is_some_and(|machine| roster.seat(machine).serves);
+        let leader = || {
+            roster.leader().map(|leader| roster.seat(leader)).filter(|seat| seat.origin == origin)
+        };
         since_ns >= self.from_ns
-            && leader().and_then(|seat| seat.members.as_ref()).is_some_and(|members| members.members().into_iter().all(serves))
+            && leader()
+                .and_then(|seat| seat.members.as_ref())
+                .is_some_and(|members| members.members().into_iter().all(serves))
     }
 
     pub const fn is_look_due(&mut self, now_ns: u64) -> bool {
@@ -114,8 +126,12 @@ impl Calm {
     /// A member of a calm cluster whose `tend` is overdue.
     pub fn idle_tend(&self, now_ns: u64, roster: &Roster) -> Option<u64> {
         let since_ns = now_ns.saturating_sub(self.tend_ns);
-        let mut idle = roster.of_main().filter(|(node, seat)| seat.serves && self.tended_ns[position(*node)] < since_ns);
-        idle.find(|(_, seat)| self.is_calm(since_ns, (seat.member.unwrap_or_default().0, seat.origin), roster))
-            .map(|(node, _)| node)
+        let mut idle = roster
+            .of_main()
+            .filter(|(node, seat)| seat.serves && self.tended_ns[position(*node)] < since_ns);
+        idle.find(|(_, seat)| {
+            self.is_calm(since_ns, (seat.member.unwrap_or_default().0, seat.origin), roster)
+        })
+        .map(|(node, _)| node)
     }
 }

@@ -1,6 +1,8 @@
-//! The facts about one cluster by which calls are judged: its commands as members applied them, its leaders, and its members.
+//! The facts about one cluster by which calls are judged: its commands as members applied them, its
+//! leaders, and its members.
 //!
-//! `tend` and users' tasks write commands that no client knows. So the ledger feeds the reference, and not the clients' history.
+//! `tend` and users' tasks write commands that no client knows. So the ledger feeds the reference,
+//! and not the clients' history.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -44,7 +46,8 @@ pub struct Ledger {
     first_reads: Vec<Claim>,
     /// The last entry that any member has applied.
     pub(super) applied: u64,
-    /// The number of commands up to the last one that was answered, or that a linearizable read has seen.
+    /// The number of commands up to the last one that was answered, or that a linearizable read has
+    /// seen.
     pub(super) answered: usize,
     /// The digest after each entry. A restored cluster finds its parent by it.
     digests: BTreeMap<u64, u64>,
@@ -101,25 +104,36 @@ impl Ledger {
 
     /// Notes a read of the state after so many commands.
     pub(super) fn read(&mut self, count: usize, claim: Claim) {
-        self.entries[..count].last_mut().map_or(&mut self.first_reads, |entry| &mut entry.reads).push(claim);
+        self.entries[..count]
+            .last_mut()
+            .map_or(&mut self.first_reads, |entry| &mut entry.reads)
+            .push(claim);
     }
 
     /// The commands up to an entry, if this cluster had that state there.
     pub(super) fn past(&self, index: u64, digest: u64) -> Option<Vec<Entry>> {
-        (self.digests.get(&index) == Some(&digest)).then(|| self.entries[..self.count(index)].to_vec())
+        (self.digests.get(&index) == Some(&digest))
+            .then(|| self.entries[..self.count(index)].to_vec())
     }
 
     pub(super) fn observed(&mut self, observation: &Observation) {
         match *observation {
-            Observation::Applied { index, digest, .. } | Observation::Restored { index, digest } if index.0 > self.applied => {
+            Observation::Applied { index, digest, .. }
+            | Observation::Restored { index, digest }
+                if index.0 > self.applied =>
+            {
                 self.applied = index.0;
                 self.digests.insert(index.0, digest);
-                if let Observation::Applied { command: Some((session, sequence)), .. } = *observation {
+                if let Observation::Applied { command: Some((session, sequence)), .. } =
+                    *observation
+                {
                     self.numbered.insert((session.0, sequence), index.0);
                 }
             }
             Observation::SessionDeduplicated { index, session, sequence } => {
-                self.repeated.extend(self.numbered.get(&(session.0, sequence)).map(|first| (index.0, *first)));
+                self.repeated.extend(
+                    self.numbered.get(&(session.0, sequence)).map(|first| (index.0, *first)),
+                );
             }
             _ => {}
         }
@@ -138,17 +152,23 @@ impl Ledger {
         }
     }
 
-    /// Lets a reference follow the commands, and compares each answer and each state that a call has got.
+    /// Lets a reference follow the commands, and compares each answer and each state that a call
+    /// has got.
     pub(super) fn replay(&self, reference: &mut dyn Reference) -> Result<(), WrongAnswer> {
         self.first_reads.iter().try_for_each(|read| read.confirm_read(reference, 0))?;
         for Entry { effected: Effected { at, command, .. }, at_ns, claim, reads } in &self.entries {
             let right = reference.apply(at, command).map_err(|(property, what)| {
-                let sender = claim.as_ref().map(|claim| format!(" of client {}", claim.end.call.client)).unwrap_or_default();
+                let sender = claim
+                    .as_ref()
+                    .map(|claim| format!(" of client {}", claim.end.call.client))
+                    .unwrap_or_default();
                 let text = reference.command_text(command);
                 let message = format!("`{text}`{sender} at entry {} {what}", at.index);
                 WrongAnswer::new(Violation::new(property, message), Some(*at_ns)).to(&text)
             })?;
-            claim.iter().try_for_each(|claim| claim.confirm(&right).map_err(|broken| claim.wrong("at", at.index.0, broken)))?;
+            claim.iter().try_for_each(|claim| {
+                claim.confirm(&right).map_err(|broken| claim.wrong("at", at.index.0, broken))
+            })?;
             reads.iter().try_for_each(|read| read.confirm_read(reference, at.index.0))?;
         }
         Ok(())
@@ -157,24 +177,41 @@ impl Ledger {
 
 impl Claim {
     fn confirm(&self, right: &str) -> Result<(), Broken> {
-        let Some(found) = self.end.found().filter(|found| found.text != right) else { return Ok(()) };
-        Err((Property::Linearizability, format!("got the answer {}, but a copy without faults answers {right}", found.text)))
+        let Some(found) = self.end.found().filter(|found| found.text != right) else {
+            return Ok(());
+        };
+        Err((
+            Property::Linearizability,
+            format!("got the answer {}, but a copy without faults answers {right}", found.text),
+        ))
     }
 
     fn confirm_read(&self, reference: &mut dyn Reference, index: u64) -> Result<(), WrongAnswer> {
         let (query, wrong) = (&self.end.call.bytes, |broken| self.wrong("after", index, broken));
-        let is_too_new = self.end.found().is_some_and(|found| reference.is_too_new(query, &found.text));
+        let is_too_new =
+            self.end.found().is_some_and(|found| reference.is_too_new(query, &found.text));
         if self.end.call.promise().is_read() && !is_too_new {
-            self.confirm(&reference.query(query)).and_then(|()| reference.read(query)).map_err(wrong)?;
+            self.confirm(&reference.query(query))
+                .and_then(|()| reference.read(query))
+                .map_err(wrong)?;
         }
         let states = self.state.as_ref().and_then(|found| Some((found, reference.state_text()?)));
-        let Some((found, right)) = states.filter(|(found, right)| *found != right) else { return Ok(()) };
-        Err(wrong((Property::Linearizability, format!("got the state ({found}), but a copy without faults has ({right})"))))
+        let Some((found, right)) = states.filter(|(found, right)| *found != right) else {
+            return Ok(());
+        };
+        Err(wrong((
+            Property::Linearizability,
+            format!("got the state ({found}), but a copy without faults has ({right})"),
+        )))
     }
 
     fn wrong(&self, place: &str, index: u64, (property, what): Broken) -> WrongAnswer {
         let call = &self.end.call;
-        let who = if call.client == 0 { call.to_string() } else { format!("`{}` of client {}", call.text, call.client) };
+        let who = if call.client == 0 {
+            call.to_string()
+        } else {
+            format!("`{}` of client {}", call.text, call.client)
+        };
         let violation = Violation::new(property, format!("{who} {place} entry {index} {what}"));
         WrongAnswer::new(violation, Some(self.at_ns)).to(call.method.row().name)
     }

@@ -1,7 +1,9 @@
-//! The judge of calls. It holds each result against the `ledger` of its cluster, at the moment of the return.
+//! The judge of calls. It holds each result against the `ledger` of its cluster, at the moment of
+//! the return.
 //!
-//! `commands` has the promise of exactly once, `results` those of the other calls, and `failures` the reasons for which a call may
-//! fail or be late. `calm` knows when a cluster has no such reason. Answers and states are compared at the end of a run.
+//! `commands` has the promise of exactly once, `results` those of the other calls, and `failures`
+//! the reasons for which a call may fail or be late. `calm` knows when a cluster has no such
+//! reason. Answers and states are compared at the end of a run.
 
 mod calm;
 mod commands;
@@ -60,7 +62,11 @@ impl Rules {
 
     /// Demands that an index is at least another one.
     fn reaches(self, found: u64, least: u64, otherwise: &'static str) -> Verdict {
-        if found >= least { Ok(()) } else { Err(self.breach(otherwise, format!(" (found entry {found}, expected {least})"))) }
+        if found >= least {
+            Ok(())
+        } else {
+            Err(self.breach(otherwise, format!(" (found entry {found}, expected {least})")))
+        }
     }
 }
 
@@ -113,23 +119,43 @@ impl Checks {
     pub(crate) fn new(plan: &Plan, service: &Arc<dyn Service>) -> Self {
         let (ledgers, calls, open, commands, writes) = Default::default();
         let command_bytes_max = plan.engine.limits.command_bytes_max;
-        Self { service: Arc::clone(service), ledgers, calls, open, commands, calm: Calm::new(plan), writes, command_bytes_max }
+        Self {
+            service: Arc::clone(service),
+            ledgers,
+            calls,
+            open,
+            commands,
+            calm: Calm::new(plan),
+            writes,
+            command_bytes_max,
+        }
     }
 
-    pub(crate) fn event(&mut self, at: At, event: &WorldEvent<'_, Program>, roster: &Roster, sight: &mut Sight) {
+    pub(crate) fn event(
+        &mut self,
+        at: At,
+        event: &WorldEvent<'_, Program>,
+        roster: &Roster,
+        sight: &mut Sight,
+    ) {
         self.calm.event(at, event);
         match event {
             WorldEvent::Observed { observation: report::Report::Call(report), .. } => {
                 if let (Err(Breach { check, property, rule, detail }), true) =
                     (self.reported(at, report, roster, &sight.excuses), sight.watch.checks)
                 {
-                    let violation = Violation::new(property, format!("{rule}{detail}; node {}: {report}", at.node));
+                    let violation = Violation::new(
+                        property,
+                        format!("{rule}{detail}; node {}: {report}", at.node),
+                    );
                     let symptom = Symptom::Rule(Template::of(&format!("check {check}: {rule}")));
                     sight.found(Some(Caught::by(check, violation).showing(Some(symptom))));
                 }
             }
             WorldEvent::Observed { observation, .. } => self.follow(at, observation, roster),
-            WorldEvent::Killed { .. } | WorldEvent::PowerLost { .. } | WorldEvent::Halted { .. } => {
+            WorldEvent::Killed { .. }
+            | WorldEvent::PowerLost { .. }
+            | WorldEvent::Halted { .. } => {
                 self.open.retain(|place| self.calls[*place].at.node != at.node);
             }
             _ => {}
@@ -137,7 +163,11 @@ impl Checks {
     }
 
     pub(crate) fn take_writes(&mut self) -> Writes {
-        let open = self.open.iter().map(|place| &self.calls[*place]).filter(|begun| begun.call.needs_any_leader());
+        let open = self
+            .open
+            .iter()
+            .map(|place| &self.calls[*place])
+            .filter(|begun| begun.call.needs_any_leader());
         self.writes.callers.extend(open.map(|begun| NodeId(begun.at.node)));
         std::mem::take(&mut self.writes)
     }
@@ -161,8 +191,14 @@ impl Checks {
         let Some((_, member)) = seat.member else { return };
         let ledger = self.ledger_at(at.node, roster);
         if let report::Report::Node(observation) = report {
-            if let (Observation::Restored { index, digest }, 0) = (*observation, self.ledgers[ledger].applied) {
-                self.ledgers[ledger].entries = self.ledgers.iter().find_map(|old| old.past(index.0, digest)).unwrap_or_default();
+            if let (Observation::Restored { index, digest }, 0) =
+                (*observation, self.ledgers[ledger].applied)
+            {
+                self.ledgers[ledger].entries = self
+                    .ledgers
+                    .iter()
+                    .find_map(|old| old.past(index.0, digest))
+                    .unwrap_or_default();
             }
             self.ledgers[ledger].observed(observation);
         }
@@ -178,26 +214,35 @@ impl Checks {
                 self.judge_waiting(at, roster)
             }
             Report::Returned(end) => {
-                let open = self.open.iter().position(|place| Arc::ptr_eq(&self.calls[*place].call, &end.call));
+                let open = self
+                    .open
+                    .iter()
+                    .position(|place| Arc::ptr_eq(&self.calls[*place].call, &end.call));
                 let place = self.open.remove(open.expect("a call returns once"));
                 self.calls[place].end = Some((Arc::clone(end), at.ns));
                 if end.call.promise() == Promise::Command {
-                    self.writes.is_answered |= end.found().is_some() || matches!(end.failure(), Some(Failure::Answer(_)));
+                    self.writes.is_answered |=
+                        end.found().is_some() || matches!(end.failure(), Some(Failure::Answer(_)));
                     let is_unserved = end.failure().is_none_or(is_of_outage);
-                    self.writes.callers.extend((is_unserved && end.call.needs_any_leader()).then_some(NodeId(at.node)));
+                    self.writes.callers.extend(
+                        (is_unserved && end.call.needs_any_leader()).then_some(NodeId(at.node)),
+                    );
                     self.command_returned(place, end, at)?;
                 }
                 self.judge_result(place, end, at, roster)?;
 
                 let begun = &self.calls[place];
-                let is_stale = end.call.promise() == Promise::Fresh && begun.count.is_some_and(|count| count < begun.answered);
+                let is_stale = end.call.promise() == Promise::Fresh
+                    && begun.count.is_some_and(|count| count < begun.answered);
                 excuses.grant(Excuse::ClockFault, is_stale);
                 self.judge_failure(begun, end, roster)
             }
             Report::Effected(effected) => self.effected(at, effected, roster),
             Report::Told(told) => {
                 let ledger = self.ledger_at(at.node, roster);
-                let has_led = told.leader.is_none_or(|leader| self.ledgers[ledger].has_led(told.term.0, leader));
+                let has_led = told
+                    .leader
+                    .is_none_or(|leader| self.ledgers[ledger].has_led(told.term.0, leader));
                 STREAMS.demand(has_led, "`leadership` names a member that has not led that term")
             }
             Report::Tends { .. } => Ok(()),
@@ -207,11 +252,25 @@ impl Checks {
     }
 
     fn invoked(&mut self, at: At, call: &Arc<Invocation>, roster: &Roster) {
-        let (ledger, seat, place) = (self.ledger(call.cluster), roster.seat(at.node), self.calls.len());
-        let Ledger { answered, applied, accepted, ref entries, ref members, .. } = self.ledgers[ledger];
+        let (ledger, seat, place) =
+            (self.ledger(call.cluster), roster.seat(at.node), self.calls.len());
+        let Ledger { answered, applied, accepted, ref entries, ref members, .. } =
+            self.ledgers[ledger];
         let (commands, members, own) = (entries.len(), members.len(), (seat.term, seat.applied));
         let (call, end, count) = (Arc::clone(call), None, None);
-        self.calls.push(Begun { call, at, ledger, commands, answered, applied, accepted, members, own, end, count });
+        self.calls.push(Begun {
+            call,
+            at,
+            ledger,
+            commands,
+            answered,
+            applied,
+            accepted,
+            members,
+            own,
+            end,
+            count,
+        });
         self.command_invoked(place);
         self.open.push(place);
     }
@@ -224,30 +283,42 @@ impl Checks {
             return self.command_effected(place, effected);
         }
         let first = ledger.place(index).map(|place| &ledger.entries[place].effected);
-        let is_same = first.is_some_and(|first| first.at == effected.at && first.command == effected.command);
+        let is_same =
+            first.is_some_and(|first| first.at == effected.at && first.command == effected.command);
         REPLICAS.demand(is_same, "members carry out different commands at one entry")
     }
 
     /// Compares all answers and states so far with those of the service's reference.
     pub(crate) fn finish(&self) -> Option<WrongAnswer> {
-        self.ledgers
-            .iter()
-            .find_map(|ledger| ledger.replay(&mut *self.service.reference()).and_then(|()| self.service.judge_own(ledger)).err())
+        self.ledgers.iter().find_map(|ledger| {
+            ledger
+                .replay(&mut *self.service.reference())
+                .and_then(|()| self.service.judge_own(ledger))
+                .err()
+        })
     }
 
-    /// The commands and linearizable reads of the first cluster. Later ones may begin with another state.
+    /// The commands and linearizable reads of the first cluster. Later ones may begin with another
+    /// state.
     pub(crate) fn history_text(&self) -> Option<String> {
-        let first = self.calls.iter().find(|begun| begun.call.client != 0).map(|begun| begun.ledger);
-        let counts =
-            |begun: &Begun| Some(begun.ledger) == first && (begun.call.promise() == Promise::Command || self.is_fresh(begun));
+        let first =
+            self.calls.iter().find(|begun| begun.call.client != 0).map(|begun| begun.ledger);
+        let counts = |begun: &Begun| {
+            Some(begun.ledger) == first
+                && (begun.call.promise() == Promise::Command || self.is_fresh(begun))
+        };
         let mut busy_ns = BTreeMap::new();
         let operation = |(id, begun): (u64, &Begun)| {
-            let (mut client, bytes, invoked_at) = (begun.call.client, &begun.call.bytes, begun.at.ns);
+            let (mut client, bytes, invoked_at) =
+                (begun.call.client, &begun.call.bytes, begun.at.ns);
             let (outcome, returned_at) = match &begun.end {
                 Some((end, ns)) if end.had_no_effect() => (Outcome::Fail, *ns),
-                Some((end, ns)) => {
-                    (end.found().and_then(|found| found.answer.clone()).map_or(Outcome::Unknown, Outcome::Ok), *ns)
-                }
+                Some((end, ns)) => (
+                    end.found()
+                        .and_then(|found| found.answer.clone())
+                        .map_or(Outcome::Unknown, Outcome::Ok),
+                    *ns,
+                ),
                 None => (Outcome::Unknown, invoked_at),
             };
             // A client of a history has one call at a time, so further ones get other numbers.
@@ -256,14 +327,21 @@ impl Checks {
             }
             busy_ns.insert(client, returned_at);
             let rank = if begun.call.promise().is_read() { 1 + id } else { 0 };
-            let witness = begun.count.map(|count| count as u64 * (1 + self.calls.len() as u64) + rank);
-            (Operation { id, client, input: bytes.clone(), outcome, invoked_at, returned_at }, witness)
+            let witness =
+                begun.count.map(|count| count as u64 * (1 + self.calls.len() as u64) + rank);
+            (
+                Operation { id, client, input: bytes.clone(), outcome, invoked_at, returned_at },
+                witness,
+            )
         };
-        self.service.history_text((0..).zip(&self.calls).filter(|(_, begun)| counts(begun)).map(operation).collect())
+        self.service.history_text(
+            (0..).zip(&self.calls).filter(|(_, begun)| counts(begun)).map(operation).collect(),
+        )
     }
 
     /// Returns whether a read must have every command that was answered before.
     fn is_fresh(&self, Begun { call, at, .. }: &Begun) -> bool {
-        call.promise() == Promise::Fresh && (!call.relies_on_lease() || self.calm.leases.are_sound_since(at.ns))
+        call.promise() == Promise::Fresh
+            && (!call.relies_on_lease() || self.calm.leases.are_sound_since(at.ns))
     }
 }

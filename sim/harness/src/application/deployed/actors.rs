@@ -15,7 +15,8 @@ pub trait Work<T = ()>: Future<Output = Result<T, Failure>> + 'static {}
 
 impl<T, F: Future<Output = Result<T, Failure>> + 'static> Work<T> for F {}
 
-type Begin<On, T = ()> = Box<dyn Fn(On, Context) -> Task<'static, Result<T, Failure>> + Send + Sync>;
+type Begin<On, T = ()> =
+    Box<dyn Fn(On, Context) -> Task<'static, Result<T, Failure>> + Send + Sync>;
 
 /// All async code of one version.
 #[derive(Default)]
@@ -29,22 +30,37 @@ pub struct Actors {
     pub(super) rules: Vec<Rule>,
 }
 
-fn typed<M: Testable, W: Work>(begin: impl Fn(Raft<M, Sim>, Context) -> W + Send + Sync + 'static) -> Begin<Member> {
+fn typed<M: Testable, W: Work>(
+    begin: impl Fn(Raft<M, Sim>, Context) -> W + Send + Sync + 'static,
+) -> Begin<Member> {
     Box::new(move |member, cx| Box::pin(begin(member.retyped(), cx)))
 }
 
 /// The methods of `Storm` with the same names have the docs.
 impl Actors {
-    pub fn task<M: Testable, W: Work>(&mut self, name: &str, task: impl Fn(Raft<M, Sim>, Context) -> W + Send + Sync + 'static) {
+    pub fn task<M: Testable, W: Work>(
+        &mut self,
+        name: &str,
+        task: impl Fn(Raft<M, Sim>, Context) -> W + Send + Sync + 'static,
+    ) {
         self.tasks.push((name.to_owned(), typed(task)));
     }
 
-    pub fn client<M: Testable, W: Work>(&mut self, name: &str, run: impl Fn(Raft<M, Sim>, Context) -> W + Send + Sync + 'static) {
+    pub fn client<M: Testable, W: Work>(
+        &mut self,
+        name: &str,
+        run: impl Fn(Raft<M, Sim>, Context) -> W + Send + Sync + 'static,
+    ) {
         self.clients.push((name.to_owned(), typed(run)));
     }
 
-    pub fn remote_client<W: Work>(&mut self, name: &str, run: impl Fn(ClusterClient<Sim>, Context) -> W + Send + Sync + 'static) {
-        self.remote_clients.push((name.to_owned(), Box::new(move |client, cx| Box::pin(run(client, cx)))));
+    pub fn remote_client<W: Work>(
+        &mut self,
+        name: &str,
+        run: impl Fn(ClusterClient<Sim>, Context) -> W + Send + Sync + 'static,
+    ) {
+        self.remote_clients
+            .push((name.to_owned(), Box::new(move |client, cx| Box::pin(run(client, cx)))));
     }
 
     pub fn service<M: Testable, W: Work<M::Answer>>(
@@ -57,12 +73,19 @@ impl Actors {
         }));
     }
 
-    pub fn rule<F: 'static>(&mut self, name: &str, holds: impl Fn(&[F]) -> bool + Send + Sync + 'static) {
+    pub fn rule<F: 'static>(
+        &mut self,
+        name: &str,
+        holds: impl Fn(&[F]) -> bool + Send + Sync + 'static,
+    ) {
         self.rules.push(Rule::new(name, holds));
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.tasks.is_empty() && self.clients.is_empty() && self.remote_clients.is_empty() && self.service.is_none()
+        self.tasks.is_empty()
+            && self.clients.is_empty()
+            && self.remote_clients.is_empty()
+            && self.service.is_none()
     }
 }
 

@@ -19,7 +19,8 @@ use crate::handle::report::Report;
 /// Sets the unique numbers of tasks apart from those of the plan's clients.
 const FIRST_DRAW: u64 = 100_000;
 
-/// The clock, the randomness and the memory of the process in which a task, a client or service code runs.
+/// The clock, the randomness and the memory of the process in which a task, a client or service
+/// code runs.
 #[derive(Clone)]
 pub struct Context {
     run: Deployed,
@@ -68,7 +69,8 @@ impl Context {
         Self { cluster, ..self }
     }
 
-    /// The number of this machine, as in `n2` of a trace. Remote clients have the number after the last member's.
+    /// The number of this machine, as in `n2` of a trace. Remote clients have the number after the
+    /// last member's.
     #[must_use]
     pub fn node(&self) -> u64 {
         self.env.machine().0
@@ -92,19 +94,24 @@ impl Context {
         self.run.0.trial.app.operations.draw(Draw::new(stream, FIRST_DRAW + self.run.number()))
     }
 
-    /// The value of this type that all code of this process shares, such as a cache. A restart begins with the default again.
+    /// The value of this type that all code of this process shares, such as a cache. A restart
+    /// begins with the default again.
     #[must_use]
     pub fn local<T: Default + Send + Sync + 'static>(&self) -> Arc<T> {
-        self.local_value(|known| known.is::<T>(), || Arc::new(T::default())).downcast().expect("it was chosen by its type")
+        self.local_value(|known| known.is::<T>(), || Arc::new(T::default()))
+            .downcast()
+            .expect("it was chosen by its type")
     }
 
-    /// The files of this machine, which a state machine of `Storm::on_disk` uses, too. A restart leaves what a power loss would.
+    /// The files of this machine, which a state machine of `Storm::on_disk` uses, too. A restart
+    /// leaves what a power loss would.
     #[must_use]
     pub fn volume(&self) -> Volume {
         self.run.machine(&self.env).volume.clone()
     }
 
-    /// States a fact for the rest of the run, such as "job 7 was carried out". The rules for its type are checked at once.
+    /// States a fact for the rest of the run, such as "job 7 was carried out". The rules for its
+    /// type are checked at once.
     ///
     /// # Panics
     /// If no rule takes facts of this type.
@@ -120,10 +127,14 @@ impl Context {
         Held { number: self.state("holds", &text, Box::new(vec![fact])), cx: self.clone(), text }
     }
 
-    /// Names work that must end, such as "an event for the watch". The run waits for it, and fails if it is still owed long after
-    /// all faults have ended. A client is not dropped while it owes anything.
+    /// Names work that must end, such as "an event for the watch". The run waits for it, and fails
+    /// if it is still owed long after all faults have ended. A client is not dropped while it owes
+    /// anything.
     pub fn owe(&self, what: &str) -> Owed {
-        let (words, debts) = (Arc::new(format!("node {} still owes {what}", self.node())), &mut *lock(&self.run.0.debts));
+        let (words, debts) = (
+            Arc::new(format!("node {} still owes {what}", self.node())),
+            &mut *lock(&self.run.0.debts),
+        );
         debts.retain(|debt| debt.strong_count() > 0);
         debts.push(Arc::downgrade(&words));
         self.debts.fetch_add(1, Relaxed);
@@ -134,7 +145,11 @@ impl Context {
         self.debts.load(Relaxed) > 0
     }
 
-    fn local_value(&self, fits: fn(&dyn Any) -> bool, make: fn() -> Arc<dyn Any + Send + Sync>) -> Arc<dyn Any + Send + Sync> {
+    fn local_value(
+        &self,
+        fits: fn(&dyn Any) -> bool,
+        make: fn() -> Arc<dyn Any + Send + Sync>,
+    ) -> Arc<dyn Any + Send + Sync> {
         let locals = &mut self.run.machine(&self.env).locals;
         locals.iter().find(|known| fits(&***known)).cloned().unwrap_or_else(|| {
             let value = make();
@@ -146,7 +161,10 @@ impl Context {
     #[track_caller]
     fn state(&self, verb: &str, text: &str, fact: Box<dyn List>) -> u64 {
         let (rules, number) = (&self.run.0.trial.app.new.actors.rules, self.run.number());
-        assert!(facts::is_judged(&*fact, rules), "found the fact `{text}`, expected one of a type that a `rule` takes");
+        assert!(
+            facts::is_judged(&*fact, rules),
+            "found the fact `{text}`, expected one of a type that a `rule` takes"
+        );
         let broken = lock(&self.run.0.facts).add((self.cluster, number), fact, text, rules);
         let caught = broken.map(|(rule, facts)| self.run.0.trial.broken_rule(&rule, &facts));
         Report::own(&self.env, format!("{verb} `{text}`"), caught);

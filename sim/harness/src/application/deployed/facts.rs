@@ -21,8 +21,13 @@ pub(super) struct Rule {
 }
 
 impl Rule {
-    pub fn new<F: 'static>(name: &str, holds: impl Fn(&[F]) -> bool + Send + Sync + 'static) -> Self {
-        let holds = Box::new(move |all: &dyn Any| all.downcast_ref::<Vec<F>>().is_none_or(|all| holds(all)));
+    pub fn new<F: 'static>(
+        name: &str,
+        holds: impl Fn(&[F]) -> bool + Send + Sync + 'static,
+    ) -> Self {
+        let holds = Box::new(move |all: &dyn Any| {
+            all.downcast_ref::<Vec<F>>().is_none_or(|all| holds(all))
+        });
         Self { name: name.to_owned(), takes: |list| list.is::<Vec<F>>(), holds }
     }
 }
@@ -79,19 +84,23 @@ impl Facts {
             Some(kind) => kind.values.append(fact),
             None => self.0.push(Kind { cluster, values: fact, labels: Vec::new() }),
         }
-        let (Kind { values, labels, .. }, Origin { node, at_ns }) = (&mut self.0[at], Origin::present().unwrap_or_default());
+        let (Kind { values, labels, .. }, Origin { node, at_ns }) =
+            (&mut self.0[at], Origin::present().unwrap_or_default());
         labels.push((number, format!("`{}` of n{node} at {}", cut(text, 200), Seconds(at_ns))));
         let broken = rules.iter().find(|rule| !(rule.holds)(&**values))?;
         let (earlier, shown) = labels.split_at(labels.len().saturating_sub(SHOWN_MAX));
         // An equal fact is the likeliest one to conflict.
-        let equal = earlier.iter().rfind(|(_, words)| words.starts_with(&format!("`{}`", cut(text, 200))));
+        let equal =
+            earlier.iter().rfind(|(_, words)| words.starts_with(&format!("`{}`", cut(text, 200))));
         let hidden = earlier.len() - usize::from(equal.is_some());
-        let shown = Vec::from_iter(equal.into_iter().chain(shown).map(|(_, words)| words.as_str())).join(", ");
+        let shown = Vec::from_iter(equal.into_iter().chain(shown).map(|(_, words)| words.as_str()))
+            .join(", ");
         let earlier = if hidden == 0 { String::new() } else { format!("{hidden} earlier ones, ") };
         Some((broken.name.clone(), format!("these facts break the rule: {earlier}{shown}")))
     }
 
-    /// Notes for each rule whether it has seen a fact. A scenario may leave out the client that states those.
+    /// Notes for each rule whether it has seen a fact. A scenario may leave out the client that
+    /// states those.
     pub fn account(&self, rules: &[Rule], has_all_clients: bool, account: &mut Account) {
         for rule in rules {
             let has_fact = self.0.iter().any(|kind| (rule.takes)(&*kind.values));

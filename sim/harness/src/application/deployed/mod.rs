@@ -1,6 +1,7 @@
 //! A user's application as the service of a deployment of handles.
 //!
-//! Read next: `actors` has the user's async code, `running` runs it with a `context`, and `facts` and `served` judge it.
+//! Read next: `actors` has the user's async code, `running` runs it with a `context`, and `facts`
+//! and `served` judge it.
 
 mod actors;
 mod context;
@@ -46,7 +47,8 @@ use crate::world::WorldEvent;
 /// Fewer failures of a client in one run may be bad luck, such as a refusal during an election.
 const CLIENT_FAILURES_MIN: usize = 5;
 
-/// The application in one run. A run has one thread; the locks exist only because a service must be `Sync`.
+/// The application in one run. A run has one thread; the locks exist only because a service must be
+/// `Sync`.
 #[derive(Clone)]
 pub(super) struct Deployed(Arc<Parts>);
 
@@ -133,17 +135,31 @@ impl Deployed {
     }
 
     /// Compares a member's replica with those that have applied the same entry.
-    pub fn applied(&self, env: &Sim, replica: &Replica, at: &Applying, (command, answer): (&[u8], &Bytes)) {
+    pub fn applied(
+        &self,
+        env: &Sim,
+        replica: &Replica,
+        at: &Applying,
+        (command, answer): (&[u8], &Bytes),
+    ) {
         let (trial, is_sampled) = (&self.0.trial, comparison::is_sampled(at));
         if !is_sampled && !trial.is_thorough.load(Relaxed) {
             return;
         }
-        let (Machine { cluster, is_old, .. }, all) = (&*self.machine(env), &mut *lock(&self.0.comparisons));
+        let (Machine { cluster, is_old, .. }, all) =
+            (&*self.machine(env), &mut *lock(&self.0.comparisons));
         let place = all.iter().position(|(known, _)| known == cluster).unwrap_or(all.len());
         all.resize_with(all.len().max(place + 1), || (*cluster, Comparison::default()));
         if replica.differs(&mut all[place].1, *is_old, at, (command, answer)) && is_sampled {
-            let violation = Violation::new(Property::StateMachineSafety, format!("two members differ after entry {}", at.index));
-            Report::own(env, "differs from another member".to_owned(), Some(Caught::by("replicas", violation)));
+            let violation = Violation::new(
+                Property::StateMachineSafety,
+                format!("two members differ after entry {}", at.index),
+            );
+            Report::own(
+                env,
+                "differs from another member".to_owned(),
+                Some(Caught::by("replicas", violation)),
+            );
         }
     }
 }
@@ -163,8 +179,12 @@ impl Service for Deployed {
         *self.machine(&env) = Machine { volume: volume.clone(), is_old, ..Machine::default() };
         self.follow_commands(&env);
         let (its_trial, place) = (Arc::clone(trial), Place::Handle(self.clone(), env));
-        let wrap = Box::new(|inner| AnyMachine::new(Replica { inner, trial: its_trial, place, refused_ppm: 0 }));
-        trial.guard.call("at its start", || trial.app.version(is_old).code.start(start, volume, wrap))
+        let wrap = Box::new(|inner| {
+            AnyMachine::new(Replica { inner, trial: its_trial, place, refused_ppm: 0 })
+        });
+        trial
+            .guard
+            .call("at its start", || trial.app.version(is_old).code.start(start, volume, wrap))
     }
 
     fn has_files(&self) -> bool {
@@ -182,7 +202,12 @@ impl Service for Deployed {
         Box::pin(self.run_tasks(member))
     }
 
-    fn own<'a>(&'a self, text: &'a str, via: Via, cluster: Cluster) -> Task<'a, Result<String, Failure>> {
+    fn own<'a>(
+        &'a self,
+        text: &'a str,
+        via: Via,
+        cluster: Cluster,
+    ) -> Task<'a, Result<String, Failure>> {
         Box::pin(self.run_operation(text, via, cluster))
     }
 
@@ -197,7 +222,8 @@ impl Service for Deployed {
         account.excused.extend(lock(&self.0.failed_tasks).iter().cloned().map(of_task));
 
         let actors = &self.0.trial.app.new.actors;
-        let has_all_clients = lock(&self.0.called_clients).len() >= actors.clients.len() + actors.remote_clients.len();
+        let has_all_clients = lock(&self.0.called_clients).len()
+            >= actors.clients.len() + actors.remote_clients.len();
         lock(&self.0.facts).account(&actors.rules, has_all_clients, account);
         for (name, has_returned) in &*lock(&self.0.healed_clients) {
             account.demand(&format!("the client {name:?} after the healing"), *has_returned);
@@ -216,8 +242,12 @@ impl Service for Deployed {
             return Some(debt.to_string());
         }
         let served = lock(&self.0.served);
-        let open = served.operations.iter().find(|operation| operation.future.strong_count() > 0)?;
-        Some(format!("the service code has not returned from `{}` at node {}", open.text, open.began.node))
+        let open =
+            served.operations.iter().find(|operation| operation.future.strong_count() > 0)?;
+        Some(format!(
+            "the service code has not returned from `{}` at node {}",
+            open.text, open.began.node
+        ))
     }
 
     fn script(&self) -> Box<dyn Script> {
@@ -234,7 +264,10 @@ impl Service for Deployed {
     }
 
     fn settled(&self, env: &Sim, node: &Node<AnyMachine>) {
-        let Some(applier) = node.applier().filter(|_| self.0.trial.is_thorough.load(Relaxed)) else { return };
+        let Some(applier) = node.applier().filter(|_| self.0.trial.is_thorough.load(Relaxed))
+        else {
+            return;
+        };
         let state = &mut self.machine(env).state;
         if state.as_ref().is_none_or(|(index, _)| *index != node.applied()) {
             *state = self.state_text(applier.machine()).map(|text| (node.applied(), text));
@@ -250,7 +283,9 @@ impl Service for Deployed {
             WorldEvent::Observed { node, observation: &Report::Is { cluster, origin, .. } } => {
                 self.numbered(node.0).cluster = (cluster, origin);
             }
-            WorldEvent::Killed { node, .. } | WorldEvent::PowerLost { node, .. } | WorldEvent::Halted { node, .. } => {
+            WorldEvent::Killed { node, .. }
+            | WorldEvent::PowerLost { node, .. }
+            | WorldEvent::Halted { node, .. } => {
                 self.numbered(node.0).locals.clear();
             }
             _ => {}
@@ -273,17 +308,25 @@ struct Planned {
 }
 
 impl Script for Planned {
-    fn work(&mut self, turn: Turn<'_>, operation: &Operation, version: u32) -> (service::Work, String) {
+    fn work(
+        &mut self,
+        turn: Turn<'_>,
+        operation: &Operation,
+        version: u32,
+    ) -> (service::Work, String) {
         let (Parts { trial, memory, .. }, planned) = (&*self.run.0, operations::command(operation));
         let actors = &trial.app.new.actors;
         self.client = turn.client.id;
         if let Some((name, _)) = operations::client(planned) {
             return (
-                service::Work::Own { is_outside: actors::named(&actors.remote_clients, name).is_some() },
+                service::Work::Own {
+                    is_outside: actors::named(&actors.remote_clients, name).is_some(),
+                },
                 planned.to_owned(),
             );
         }
-        let text = lock(memory).resolve(self.client, planned, &|command| trial.code().commands().is_command(command));
+        let text = lock(memory)
+            .resolve(self.client, planned, &|command| trial.code().commands().is_command(command));
         if actors.service.is_some() {
             return (service::Work::Own { is_outside: false }, text);
         }

@@ -38,7 +38,11 @@ impl Deployed {
             Box::pin(async move {
                 let begin = || task(member.clone(), Context::new(self, env, env.entropy()));
                 while let Err(failure) = self.guarded("in a task", begin()).await {
-                    Report::own(env, format!("begins its task {name:?} again, after the failure: {failure}"), None);
+                    Report::own(
+                        env,
+                        format!("begins its task {name:?} again, after the failure: {failure}"),
+                        None,
+                    );
                     lock(&self.0.failed_tasks).insert(name.clone());
                     env.sleep(PAUSE_NS).await;
                 }
@@ -51,8 +55,8 @@ impl Deployed {
         all(tasks).await;
     }
 
-    /// Repeats recent reads when a paused process continues. A real request may then be served before the node's timers fire, but the
-    /// world hands it over only after them.
+    /// Repeats recent reads when a paused process continues. A real request may then be served
+    /// before the node's timers fire, but the world hands it over only after them.
     async fn read_after_pauses(&self, member: &Member) {
         let env = member.env();
         loop {
@@ -68,13 +72,21 @@ impl Deployed {
         }
     }
 
-    pub(super) async fn run_operation(&self, text: &str, via: Via, cluster: super::Cluster) -> Result<String, Failure> {
+    pub(super) async fn run_operation(
+        &self,
+        text: &str,
+        via: Via,
+        cluster: super::Cluster,
+    ) -> Result<String, Failure> {
         let env = &match &via {
             Via::Member(member) => member.env().clone(),
             Via::Outside(client) => client.env().clone(),
         };
         let result = match (operations::client(text), via) {
-            (Some((name, seed)), via) => self.run_client(name, Context::new(self, env, seed).of_cluster(cluster), via, env).await,
+            (Some((name, seed)), via) => {
+                self.run_client(name, Context::new(self, env, seed).of_cluster(cluster), via, env)
+                    .await
+            }
             (None, Via::Member(member)) => self.serve(text, member, env).await,
             (None, Via::Outside(_)) => unreachable!("service code runs at members"),
         };
@@ -85,11 +97,20 @@ impl Deployed {
         result
     }
 
-    async fn run_client(&self, name: &str, cx: Context, via: Via, env: &Sim) -> Result<String, Failure> {
+    async fn run_client(
+        &self,
+        name: &str,
+        cx: Context,
+        via: Via,
+        env: &Sim,
+    ) -> Result<String, Failure> {
         self.follow_commands(env);
         let work = match via {
-            Via::Member(member) => named(&self.actors(env).clients, name).map(|client| client(member, cx.clone())),
-            Via::Outside(remote) => named(&self.actors(env).remote_clients, name).map(|client| client(remote, cx.clone())),
+            Via::Member(member) => {
+                named(&self.actors(env).clients, name).map(|client| client(member, cx.clone()))
+            }
+            Via::Outside(remote) => named(&self.actors(env).remote_clients, name)
+                .map(|client| client(remote, cx.clone())),
         };
         let Some(work) = work else { return Ok("skipped by the old version".to_owned()) };
         lock(&self.0.called_clients).insert(name.to_owned());
@@ -98,7 +119,8 @@ impl Deployed {
             lock(&self.0.healed_clients).entry(name.to_owned()).or_default();
         }
 
-        let (mut work, mut limit) = (pin!(self.guarded("in a client", work)), pin!(env.sleep(CLIENT_NS_MAX)));
+        let (mut work, mut limit) =
+            (pin!(self.guarded("in a client", work)), pin!(env.sleep(CLIENT_NS_MAX)));
         let result = poll_fn(|context| match work.as_mut().poll(context) {
             Poll::Ready(result) => {
                 lock(&self.0.healed_clients).extend(is_healed.then(|| (name.to_owned(), true)));
@@ -110,15 +132,20 @@ impl Deployed {
         .await;
 
         if !result.as_ref().is_err_and(is_of_outage) {
-            lock(&self.0.successes).entry(format!("the client {name:?}")).or_default().push(result.is_ok());
+            lock(&self.0.successes)
+                .entry(format!("the client {name:?}"))
+                .or_default()
+                .push(result.is_ok());
         }
         result
     }
 
     async fn serve(&self, text: &str, member: Member, env: &Sim) -> Result<String, Failure> {
-        let (trial, served, now) = (&self.0.trial, &self.0.served, || Origin::present().unwrap_or_default());
+        let (trial, served, now) =
+            (&self.0.trial, &self.0.served, || Origin::present().unwrap_or_default());
         let Machine { cluster, is_old, .. } = *self.machine(env);
-        let ((bytes, is_query), place) = (trial.encode(text, is_old), lock(served).operations.len());
+        let ((bytes, is_query), place) =
+            (trial.encode(text, is_old), lock(served).operations.len());
         let alive = Arc::new(());
         let operation = Operation {
             cluster,
@@ -134,7 +161,11 @@ impl Deployed {
             Some(serve) => serve((member, text.to_owned()), Context::new(self, env, env.entropy())),
             // The old version has no service code.
             None => Box::pin(async move {
-                let answer = if is_query { member.client()?.query(bytes).await? } else { member.apply(bytes).await?.answer };
+                let answer = if is_query {
+                    member.client()?.query(bytes).await?
+                } else {
+                    member.apply(bytes).await?.answer
+                };
                 Ok(trial.answer_text(answer, is_query))
             }),
         };
@@ -146,7 +177,10 @@ impl Deployed {
         })
         .await;
         if !is_query {
-            lock(&self.0.successes).entry("the writes of the service".to_owned()).or_default().push(result.is_ok());
+            lock(&self.0.successes)
+                .entry("the writes of the service".to_owned())
+                .or_default()
+                .push(result.is_ok());
         }
         lock(served).operations[place].end = Some((result.clone(), now().at_ns));
         result

@@ -1,7 +1,9 @@
-//! The judge of a user's service code. Each operation must look like its command, carried out once while it was in flight.
+//! The judge of a user's service code. Each operation must look like its command, carried out once
+//! while it was in flight.
 //!
-//! Service code tells no index, may change a command, and may repeat one that is idempotent. So the judge looks in the ledger for
-//! a place that explains each answer, and for a sender of each change of the state.
+//! Service code tells no index, may change a command, and may repeat one that is idempotent. So the
+//! judge looks in the ledger for a place that explains each answer, and for a sender of each change
+//! of the state.
 
 use std::ops::RangeInclusive;
 use std::sync::Weak;
@@ -51,12 +53,22 @@ impl Operation {
 
     /// Its failure, if that promises that it has no effect.
     fn refusal(&self) -> Option<&Failure> {
-        self.end.as_ref()?.0.as_ref().err().filter(|failure| !matches!(failure, Failure::Unknown { .. } | Failure::Answer(_)))
+        self.end
+            .as_ref()?
+            .0
+            .as_ref()
+            .err()
+            .filter(|failure| !matches!(failure, Failure::Unknown { .. } | Failure::Answer(_)))
     }
 
     /// The times at which it may take effect.
     fn span(&self) -> RangeInclusive<u64> {
-        self.began.at_ns..=self.end.as_ref().filter(|(result, _)| result.is_ok()).map_or(u64::MAX, |(_, at_ns)| *at_ns)
+        self.began.at_ns
+            ..=self
+                .end
+                .as_ref()
+                .filter(|(result, _)| result.is_ok())
+                .map_or(u64::MAX, |(_, at_ns)| *at_ns)
     }
 
     fn may_have_sent(&self, entry: &Entry) -> bool {
@@ -65,52 +77,90 @@ impl Operation {
 
     fn wrong(&self, property: Property, what: &str, at_ns: u64) -> WrongAnswer {
         let Self { text, began, .. } = self;
-        let message = format!("`{text}`, which the service at n{} began at {}, {what}", began.node, Seconds(began.at_ns));
+        let message = format!(
+            "`{text}`, which the service at n{} began at {}, {what}",
+            began.node,
+            Seconds(began.at_ns)
+        );
         WrongAnswer::new(Violation::new(property, message), Some(at_ns))
     }
 }
 
 impl Served {
     pub fn note_sent(&mut self, command: &Bytes) {
-        self.present.map_or(&mut self.others, |at| &mut self.operations[at].sent).push(command.clone());
+        self.present
+            .map_or(&mut self.others, |at| &mut self.operations[at].sent)
+            .push(command.clone());
     }
 
     /// The texts of the last operations that got an answer without a command.
     pub fn recent_reads(&self) -> Vec<String> {
-        let reads = self.operations.iter().rev().filter(|it| it.sent.is_empty() && it.answer().is_some());
+        let reads =
+            self.operations.iter().rev().filter(|it| it.sent.is_empty() && it.answer().is_some());
         reads.take(RECENT_READS).map(|it| it.text.clone()).collect()
     }
 
     pub fn judge(&self, trial: &Trial, ledger: &Ledger) -> Result<(), WrongAnswer> {
-        let operations = Vec::from_iter(self.operations.iter().filter(|operation| operation.cluster == ledger.cluster));
+        let operations = Vec::from_iter(
+            self.operations.iter().filter(|operation| operation.cluster == ledger.cluster),
+        );
         if operations.is_empty() {
             return Ok(());
         }
-        let suspects = Vec::from_iter(operations.iter().filter(|it| it.sent.len() > usize::from(it.refusal().is_none())));
-        let mut senders = Senders { entries: vec![None; operations.len()], operations: &operations, others: self.others.clone() };
-        let mut waiting = operations.iter().copied().filter(|operation| operation.answer().is_some()).peekable();
+        let suspects = Vec::from_iter(
+            operations.iter().filter(|it| it.sent.len() > usize::from(it.refusal().is_none())),
+        );
+        let mut senders = Senders {
+            entries: vec![None; operations.len()],
+            operations: &operations,
+            others: self.others.clone(),
+        };
+        let mut waiting =
+            operations.iter().copied().filter(|operation| operation.answer().is_some()).peekable();
         let (mut copy, mut open, mut last) = (Copy::new(trial), Vec::new(), Applying::default());
         for next in ledger.entries.iter().map(Some).chain([None]) {
             let until_ns = next.map_or(u64::MAX, |entry| entry.at_ns);
-            open.extend(std::iter::from_fn(|| waiting.next_if(|operation| operation.began.at_ns <= until_ns)));
+            open.extend(std::iter::from_fn(|| {
+                waiting.next_if(|operation| operation.began.at_ns <= until_ns)
+            }));
             for operation in std::mem::take(&mut open) {
                 open.extend((!fits(operation, &mut copy, last, next)?).then_some(operation));
             }
             let Some(entry @ Entry { effected, at_ns, .. }) = next else { break };
-            // Equal commands cannot be told apart. One that was sent twice explains a surplus better than one that has failed.
-            let candidates = suspects.iter().filter(|it| it.began.at_ns <= *at_ns && it.sent.contains(&effected.command));
+            // Equal commands cannot be told apart. One that was sent twice explains a surplus
+            // better than one that has failed.
+            let candidates = suspects
+                .iter()
+                .filter(|it| it.began.at_ns <= *at_ns && it.sent.contains(&effected.command));
             let suspect = candidates.max_by_key(|it| it.sent.len() > 1);
             let before = suspect.and_then(|_| copy.state_text());
-            let answer = copy.apply(&effected.at, &effected.command).map_err(|(property, what)| {
-                let message = format!("`{}` at entry {} {what}", copy.command_text(&effected.command), effected.at.index);
-                WrongAnswer::new(Violation::new(property, message), Some(*at_ns))
-            })?;
+            let answer =
+                copy.apply(&effected.at, &effected.command).map_err(|(property, what)| {
+                    let message = format!(
+                        "`{}` at entry {} {what}",
+                        copy.command_text(&effected.command),
+                        effected.at.index
+                    );
+                    WrongAnswer::new(Violation::new(property, message), Some(*at_ns))
+                })?;
             last = effected.at;
-            open.retain(|it| !(it.answer() == Some(&answer) && (it.bytes == effected.command || it.may_have_sent(entry))));
-            if let Some(suspect) = suspect.filter(|_| (before.is_none() || before != copy.state_text()) && !senders.add(entry)) {
+            open.retain(|it| {
+                !(it.answer() == Some(&answer)
+                    && (it.bytes == effected.command || it.may_have_sent(entry)))
+            });
+            if let Some(suspect) = suspect.filter(|_| {
+                (before.is_none() || before != copy.state_text()) && !senders.add(entry)
+            }) {
                 let what = match suspect.refusal() {
-                    Some(failure) => format!("takes effect at entry {}, though its failure excludes that: {failure}", last.index),
-                    None => format!("takes effect twice: it calls `apply` again, and entry {} changes the state", last.index),
+                    Some(failure) => format!(
+                        "takes effect at entry {}, though its failure excludes that: {failure}",
+                        last.index
+                    ),
+                    None => format!(
+                        "takes effect twice: it calls `apply` again, and entry {} changes the \
+                         state",
+                        last.index
+                    ),
                 };
                 trial.note_broken("the service has one effect");
                 return Err(suspect.wrong(Property::Linearizability, &what, *at_ns));
@@ -120,18 +170,33 @@ impl Served {
     }
 }
 
-/// Returns whether the state between two entries explains an answer. It fails if no later state can.
-fn fits(operation: &Operation, copy: &mut Copy<'_>, last: Applying, next: Option<&Entry>) -> Result<bool, WrongAnswer> {
-    let (Operation { bytes, .. }, answer, ends_ns) = (operation, operation.answer().unwrap_or_default(), *operation.span().end());
+/// Returns whether the state between two entries explains an answer. It fails if no later state
+/// can.
+fn fits(
+    operation: &Operation,
+    copy: &mut Copy<'_>,
+    last: Applying,
+    next: Option<&Entry>,
+) -> Result<bool, WrongAnswer> {
+    let (Operation { bytes, .. }, answer, ends_ns) =
+        (operation, operation.answer().unwrap_or_default(), *operation.span().end());
     let (trial, is_last) = (copy.trial, next.is_none_or(|entry| entry.at_ns > ends_ns));
     let mut right = copy.query(bytes);
     if right == answer {
-        return copy.read(bytes).map(|()| true).map_err(|(property, what)| operation.wrong(property, &what, ends_ns));
+        return copy
+            .read(bytes)
+            .map(|()| true)
+            .map_err(|(property, what)| operation.wrong(property, &what, ends_ns));
     }
     // Its own entry explains most answers, and a clone is costly. One with files would share them.
-    if right == NO_ANSWER && !trial.code().has_files() && (is_last || operation.sent[..] != [bytes.clone()]) {
-        let (mut clone, at) = (copy.machine().clone(), next.map_or(last, |entry| entry.effected.at));
-        right = trial.answer_text(trial.guard.call("in `apply`", || clone.apply_at(&at, bytes)), false);
+    if right == NO_ANSWER
+        && !trial.code().has_files()
+        && (is_last || operation.sent[..] != [bytes.clone()])
+    {
+        let (mut clone, at) =
+            (copy.machine().clone(), next.map_or(last, |entry| entry.effected.at));
+        right =
+            trial.answer_text(trial.guard.call("in `apply`", || clone.apply_at(&at, bytes)), false);
         let has_effect = next.is_some_and(|entry| operation.may_have_sent(entry));
         if right == answer && (has_effect || trial.code().state(&clone) == copy.state_text()) {
             return Ok(true);
@@ -143,7 +208,10 @@ fn fits(operation: &Operation, copy: &mut Copy<'_>, last: Applying, next: Option
     trial.note_broken("the service answers rightly");
     let but = match right == answer {
         true => "it has not taken effect".to_owned(),
-        false => format!("no state in that time gives it; after entry {} the answer is {right}", last.index),
+        false => format!(
+            "no state in that time gives it; after entry {} the answer is {right}",
+            last.index
+        ),
     };
     Err(operation.wrong(
         Property::Linearizability,
@@ -152,7 +220,8 @@ fn fits(operation: &Operation, copy: &mut Copy<'_>, last: Applying, next: Option
     ))
 }
 
-/// A matching of changes and their senders. Commands need not be unique, so an earlier choice may have to move.
+/// A matching of changes and their senders. Commands need not be unique, so an earlier choice may
+/// have to move.
 struct Senders<'a> {
     operations: &'a [&'a Operation],
     /// The change of each operation.
@@ -177,6 +246,10 @@ impl<'a> Senders<'a> {
                 return true;
             }
         }
-        self.others.iter().position(|other| *other == entry.effected.command).map(|at| self.others.swap_remove(at)).is_some()
+        self.others
+            .iter()
+            .position(|other| *other == entry.effected.command)
+            .map(|at| self.others.swap_remove(at))
+            .is_some()
     }
 }

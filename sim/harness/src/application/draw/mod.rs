@@ -1,4 +1,5 @@
-//! Draws values of any serde type from a seed. Most values come from small sets, so that operations meet at the same keys.
+//! Draws values of any serde type from a seed. Most values come from small sets, so that operations
+//! meet at the same keys.
 //!
 //! Read next: `random` for types that say what they need, `samples` for the others.
 
@@ -20,8 +21,10 @@ const TRIES: usize = 100;
 /// From this depth on, lists are empty and options are `None`, so that recursive types end.
 const DEPTH_FULL: usize = 6;
 
-const NUMBERS: [&str; 14] =
-    ["u8", "u16", "u32", "u64", "u128", "usize", "i8", "i16", "i32", "i64", "i128", "isize", "f32", "f64"];
+const NUMBERS: [&str; 14] = [
+    "u8", "u16", "u32", "u64", "u128", "usize", "i8", "i16", "i32", "i64", "i128", "isize", "f32",
+    "f64",
+];
 
 /// The values of one seed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,7 +49,12 @@ pub struct Draw {
 impl Draw {
     pub(super) fn new(stream: Stream, client: u64) -> Self {
         // A client has fewer operations than this, and people can read the number.
-        Self { stream, unique: client.saturating_mul(1_000_000_000), spread: Spread::Small, samples: Arc::default() }
+        Self {
+            stream,
+            unique: client.saturating_mul(1_000_000_000),
+            spread: Spread::Small,
+            samples: Arc::default(),
+        }
     }
 
     /// The randomness for work that is the same for all seeds.
@@ -74,16 +82,22 @@ impl Draw {
         self.unique
     }
 
-    /// Any value of a type. Most numbers are below 4, and all are at most 100. Texts are `a` to `d`, and lists have up to 3 items.
+    /// Any value of a type. Most numbers are below 4, and all are at most 100. Texts are `a` to
+    /// `d`, and lists have up to 3 items.
     ///
     /// # Panics
     /// If the type accepts none of these, and the storm has no example of it.
     pub fn any<T: DeserializeOwned>(&mut self) -> T {
-        self.variant(None).unwrap_or_else(|why| panic!("`Draw::any` cannot draw a value ({why}); add one by `.example(value)`"))
+        self.variant(None).unwrap_or_else(|why| {
+            panic!("`Draw::any` cannot draw a value ({why}); add one by `.example(value)`")
+        })
     }
 
     /// As [`Self::any`], with a given variant of an enum.
-    pub(super) fn variant<T: DeserializeOwned>(&mut self, variant: Option<&str>) -> Result<T, random::Error> {
+    pub(super) fn variant<T: DeserializeOwned>(
+        &mut self,
+        variant: Option<&str>,
+    ) -> Result<T, random::Error> {
         let mut tries_left = TRIES;
         loop {
             match random::value(self, variant) {
@@ -102,7 +116,8 @@ impl Draw {
     }
 
     fn usual(&mut self) -> u64 {
-        let high = if self.below(if self.spread == Spread::Wide { 2 } else { 8 }) == 0 { 100 } else { 3 };
+        let high =
+            if self.below(if self.spread == Spread::Wide { 2 } else { 8 }) == 0 { 100 } else { 3 };
         self.between(0, high)
     }
 
@@ -112,8 +127,12 @@ impl Draw {
         let is_negative = family == "i" && self.below(4) == 0;
         let digits = match (family, self.is_extreme()) {
             ("f", false) => format!("{}.0", self.usual()),
-            ("f", true) => self.pick(&["0.1", "-1.5", "1e-30", if bits == 32 { "3e38" } else { "1e308" }]).to_owned(),
-            (_, false) => (self.usual().cast_signed() * if is_negative { -1 } else { 1 }).to_string(),
+            ("f", true) => self
+                .pick(&["0.1", "-1.5", "1e-30", if bits == 32 { "3e38" } else { "1e308" }])
+                .to_owned(),
+            (_, false) => {
+                (self.usual().cast_signed() * if is_negative { -1 } else { 1 }).to_string()
+            }
             (_, true) => {
                 let most = u128::MAX >> (128 - bits + u32::from(family == "i"));
                 // The limits of narrower types find casts.
@@ -127,12 +146,24 @@ impl Draw {
 
     fn text(&mut self) -> String {
         if self.is_extreme() {
-            let (text, count) =
-                self.pick(&[("", 1), ("", 1), (" ", 1), ("A/b:c.d", 1), ("é", 1), ("€", 90), ("x", 256), ("x", 5_000)]);
+            let (text, count) = self.pick(&[
+                ("", 1),
+                ("", 1),
+                (" ", 1),
+                ("A/b:c.d", 1),
+                ("é", 1),
+                ("€", 90),
+                ("x", 256),
+                ("x", 5_000),
+            ]);
             return text.repeat(count);
         }
         let letter = self.pick(&["a", "b", "c", "d"]);
-        if self.spread == Spread::Wide { format!("{letter}{}", self.below(25)) } else { letter.to_owned() }
+        if self.spread == Spread::Wide {
+            format!("{letter}{}", self.below(25))
+        } else {
+            letter.to_owned()
+        }
     }
 
     /// The length of a list or a map.

@@ -1,7 +1,9 @@
-//! Finds values of a type that does not say what it needs, such as a tagged enum, or that has a syntax, such as a UUID.
+//! Finds values of a type that does not say what it needs, such as a tagged enum, or that has a
+//! syntax, such as a UUID.
 //!
-//! The search offers the type a hole, and follows the hints of each refusal until the type accepts. It runs once for a type, with a
-//! fixed seed. A draw then takes one of its samples, and changes the numbers and texts in it.
+//! The search offers the type a hole, and follows the hints of each refusal until the type accepts.
+//! It runs once for a type, with a fixed seed. A draw then takes one of its samples, and changes
+//! the numbers and texts in it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -42,7 +44,8 @@ pub struct Samples {
     found: Mutex<ByType>,
 }
 
-/// Samples by the name and the reader of their type. Serde gives one name to all wrappers for `deserialize_with` in a struct.
+/// Samples by the name and the reader of their type. Serde gives one name to all wrappers for
+/// `deserialize_with` in a struct.
 type ByType = BTreeMap<(&'static str, usize), Arc<OfType>>;
 
 #[derive(Debug)]
@@ -57,7 +60,9 @@ impl Samples {
     pub fn new(examples: &[Value], written: &[Value]) -> Self {
         let (written, none) = (parts(written), Value::of(&None::<()>));
         let entries = written.iter().flat_map(|part| part.items().chunks_exact(2));
-        let fields = entries.filter(|entry| matches!(entry[0], Value::Word(_)) && entry[1] == none).map(|entry| entry[0].clone());
+        let fields = entries
+            .filter(|entry| matches!(entry[0], Value::Word(_)) && entry[1] == none)
+            .map(|entry| entry[0].clone());
         Self { examples: examples.to_vec(), fields: fields.collect(), found: Mutex::default() }
     }
 
@@ -68,27 +73,45 @@ impl Samples {
     /// A type for which the search has found nothing, or else not all variants.
     pub fn missing(&self) -> Option<&'static str> {
         let found = self.found();
-        let lacking = found.iter().filter(|(_, it)| it.samples.is_empty() || !it.refused.is_empty());
+        let lacking =
+            found.iter().filter(|(_, it)| it.samples.is_empty() || !it.refused.is_empty());
         lacking.min_by_key(|(_, it)| it.samples.len()).map(|((name, _), _)| *name)
     }
 
     pub(super) fn of(&self, name: &'static str, reader: Reader) -> Arc<OfType> {
-        Arc::clone(self.found().entry((name, reader as usize)).or_insert_with(|| self.search(reader).into()))
+        Arc::clone(
+            self.found()
+                .entry((name, reader as usize))
+                .or_insert_with(|| self.search(reader).into()),
+        )
     }
 
     fn search(&self, reader: Reader) -> OfType {
-        let mut search = Search { reader, draw: Draw::fixed(), examples: parts(&self.examples), turn: None, refused: Vec::new() };
+        let mut search = Search {
+            reader,
+            draw: Draw::fixed(),
+            examples: parts(&self.examples),
+            turn: None,
+            refused: Vec::new(),
+        };
         let mut found = Vec::new();
         for turn in 0..SAMPLES {
             if turn == TRIES_IN_VAIN && found.is_empty() {
                 break;
             }
             search.turn = Some(turn);
-            found.extend(search.complete(Value::Hole).map(|sample| search.with_options(sample, &self.fields)));
+            found.extend(
+                search
+                    .complete(Value::Hole)
+                    .map(|sample| search.with_options(sample, &self.fields)),
+            );
         }
         // An example may show a variant that the search cannot find.
-        let examples = Vec::from_iter(self.examples.iter().filter(|example| reader(example).is_ok()));
-        found.extend(examples.iter().cycle().take(examples.len().max(SAMPLES / 4)).copied().cloned());
+        let examples =
+            Vec::from_iter(self.examples.iter().filter(|example| reader(example).is_ok()));
+        found.extend(
+            examples.iter().cycle().take(examples.len().max(SAMPLES / 4)).copied().cloned(),
+        );
         OfType { samples: found, refused: search.refused }
     }
 }
@@ -124,7 +147,9 @@ impl Search<'_> {
         for _ in 0..REPAIRS_MAX {
             let hole = value.places(&|part| *part == Value::Hole).into_iter().next();
             let Err(mut hints) = self.hints(&value) else { return hole.is_none().then_some(value) };
-            let is_open = matches!(value.at(&last), Value::Word(name) | Value::Group(name, ..) if name == UNKNOWN);
+            let is_open = matches!(
+                value.at(&last), Value::Word(name) | Value::Group(name, ..) if name == UNKNOWN
+            );
             let urgency = |hint: &Hint| match hint {
                 Hint::Variants(_) if is_open => 2,
                 Hint::Type(_) => 1,
@@ -140,14 +165,24 @@ impl Search<'_> {
                     continue;
                 }
                 Hint::Variants(variants) => {
-                    if let (Value::Word(name) | Value::Group(name, ..), true) = (value.at(&last), is_open) {
-                        let turn = self.turn.take().unwrap_or_else(|| self.draw.below(usize::from(u16::MAX)));
+                    if let (Value::Word(name) | Value::Group(name, ..), true) =
+                        (value.at(&last), is_open)
+                    {
+                        let turn = self
+                            .turn
+                            .take()
+                            .unwrap_or_else(|| self.draw.below(usize::from(u16::MAX)));
                         *name = spelled(variants[turn.checked_rem(variants.len())?]);
                         continue;
                     }
                     None
                 }
-                Hint::Field(name) => self.extended(&value, &hint, Form::Struct, &[Value::Word(spelled(name)), Value::Hole]),
+                Hint::Field(name) => self.extended(
+                    &value,
+                    &hint,
+                    Form::Struct,
+                    &[Value::Word(spelled(name)), Value::Hole],
+                ),
                 Hint::Longer(_) => self.extended(&value, &hint, Form::Tuple, &[Value::Hole]),
                 Hint::Invalid => None,
             };
@@ -174,7 +209,9 @@ impl Search<'_> {
             "variant identifier" => Value::Word(UNKNOWN.to_owned()),
             "string or map" => Value::Group(UNKNOWN.to_owned(), Form::Wrapper, vec![Value::Hole]),
             _ if says(&["any"]) => {
-                let kind = self.draw.pick(&["unit", "boolean", "i64", "i64", "f64", "string", "string", "sequence", "map"]);
+                let kind = self.draw.pick(&[
+                    "unit", "boolean", "i64", "i64", "f64", "string", "string", "sequence", "map",
+                ]);
                 self.guess(kind, depth + 3)
             }
             _ if says(&["unit"]) => Value::UNIT,
@@ -190,8 +227,11 @@ impl Search<'_> {
 
     /// Adds items to the group that a hint is about.
     fn extended(&self, value: &Value, hint: &Hint, form: Form, more: &[Value]) -> Option<Value> {
-        let helps = |hints: Vec<Hint>| hints.iter().any(|it| matches!(it, Hint::Type(_))) || hints.iter().any(|it| it != hint);
-        let mut tries = groups(value, form).into_iter().rev().map(|place| with_items(value, &place, more));
+        let helps = |hints: Vec<Hint>| {
+            hints.iter().any(|it| matches!(it, Hint::Type(_))) || hints.iter().any(|it| it != hint)
+        };
+        let mut tries =
+            groups(value, form).into_iter().rev().map(|place| with_items(value, &place, more));
         tries.find(|value| self.hints(value).is_err_and(helps))
     }
 
@@ -199,12 +239,18 @@ impl Search<'_> {
     fn replaced(&mut self, value: &Value, last: &[usize], hint: &Hint) -> Option<Value> {
         let first = self.draw.below(self.examples.len() + 1);
         self.examples.rotate_left(first);
-        let common = [&TEXTS.map(Value::of)[..], &[0_u8, 2, 10, 100].map(|number| Value::of(&number))].concat();
+        let common =
+            [&TEXTS.map(Value::of)[..], &[0_u8, 2, 10, 100].map(|number| Value::of(&number))]
+                .concat();
         for depth in (0..=last.len()).rev() {
-            for part in self.examples.iter().copied().chain(common.iter().filter(|_| depth == last.len())) {
+            for part in
+                self.examples.iter().copied().chain(common.iter().filter(|_| depth == last.len()))
+            {
                 let mut value = value.clone();
                 value.at(&last[..depth]).clone_from(part);
-                if !self.hints(&value).is_err_and(|it| it.is_empty() || it.contains(hint) || it.contains(&Hint::Invalid)) {
+                if !self.hints(&value).is_err_and(|it| {
+                    it.is_empty() || it.contains(hint) || it.contains(&Hint::Invalid)
+                }) {
                     return Some(value);
                 }
             }
@@ -212,15 +258,23 @@ impl Search<'_> {
         None
     }
 
-    /// Adds some of the fields that no type misses. A derived struct also knows its fields by their numbers.
+    /// Adds some of the fields that no type misses. A derived struct also knows its fields by their
+    /// numbers.
     fn with_options(&mut self, mut sample: Value, fields: &BTreeSet<Value>) -> Value {
         for nth in 0..6 {
             let Some(place) = groups(&sample, Form::Struct).into_iter().nth(nth) else { break };
-            let numbers = (0..sample.at(&place).items().len() / 2 + 6).map(|number| Value::Number(number.to_string(), ""));
-            for key in numbers.chain(fields.iter().cloned()).chain(["a", "b"].map(|key| Value::Word(key.to_owned()))) {
+            let numbers = (0..sample.at(&place).items().len() / 2 + 6)
+                .map(|number| Value::Number(number.to_string(), ""));
+            for key in numbers
+                .chain(fields.iter().cloned())
+                .chain(["a", "b"].map(|key| Value::Word(key.to_owned())))
+            {
                 if self.draw.below(2) == 0 {
                     let longer = with_items(&sample, &place, &[key, Value::Hole]);
-                    if self.hints(&longer).is_err_and(|hints| hints.iter().any(|hint| matches!(hint, Hint::Type(_)))) {
+                    if self
+                        .hints(&longer)
+                        .is_err_and(|hints| hints.iter().any(|hint| matches!(hint, Hint::Type(_))))
+                    {
                         sample = self.complete(longer).unwrap_or(sample);
                     }
                 }
@@ -270,7 +324,11 @@ fn similar(text: &str, draw: &mut Draw) -> String {
         let digits = letters.iter_mut().rev().filter(|letter| letter.is_ascii_digit());
         digits.zip(draw.usual().to_string().chars().rev()).for_each(|(old, new)| *old = new);
     } else if let Some(letter) = letters.iter_mut().rfind(|letter| letter.is_ascii_alphabetic()) {
-        *letter = draw.pick(if letter.is_lowercase() { &['a', 'b', 'c', 'd'] } else { &['A', 'B', 'C', 'D'] });
+        *letter = draw.pick(if letter.is_lowercase() {
+            &['a', 'b', 'c', 'd']
+        } else {
+            &['A', 'B', 'C', 'D']
+        });
     }
     String::from_iter(letters)
 }

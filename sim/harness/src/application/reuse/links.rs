@@ -1,4 +1,5 @@
-//! The fields of commands that take values of answers, and the references that a plan gets for them.
+//! The fields of commands that take values of answers, and the references that a plan gets for
+//! them.
 
 use std::collections::BTreeSet;
 
@@ -25,9 +26,11 @@ pub(super) struct Link {
 }
 
 impl Link {
-    /// The share of successes in percent, if one more trial had this result. A field that does not matter should stay random.
+    /// The share of successes in percent, if one more trial had this result. A field that does not
+    /// matter should stay random.
     pub fn score(&self, hope: bool) -> usize {
-        let cost = |(field, source): &(String, String)| if has_same_name(field, source) { 4 } else { 6 };
+        let cost =
+            |(field, source): &(String, String)| if has_same_name(field, source) { 4 } else { 6 };
         ((50 * (self.known + self.effective) + 100 * usize::from(hope)) / (self.trials + 1))
             .saturating_sub(self.fields.iter().map(cost).sum())
     }
@@ -36,9 +39,12 @@ impl Link {
         self.known >= 4 && 3 * self.known >= self.trials
     }
 
-    /// Trials cannot prove each link. A fencing token, for example, is as good as any higher number.
+    /// Trials cannot prove each link. A fencing token, for example, is as good as any higher
+    /// number.
     fn is_likely(&self) -> bool {
-        self.fields.iter().all(|(field, source)| has_same_name(field, source) && operation_of(field) != operation_of(source))
+        self.fields.iter().all(|(field, source)| {
+            has_same_name(field, source) && operation_of(field) != operation_of(source)
+        })
     }
 
     pub fn fits(&self, slots: &[Leaf]) -> bool {
@@ -59,7 +65,9 @@ impl Link {
 }
 
 pub(super) fn has_same_name(field: &str, source: &str) -> bool {
-    let name = |path: &'_ str| path.rfind(char::is_alphabetic).and_then(|at| path[..at].rfind('.')).unwrap_or_default();
+    let name = |path: &'_ str| {
+        path.rfind(char::is_alphabetic).and_then(|at| path[..at].rfind('.')).unwrap_or_default()
+    };
     let (field, source) = (&field[name(field)..], &source[name(source)..]);
     field.eq_ignore_ascii_case(source) && !is_sent(field)
 }
@@ -75,13 +83,20 @@ pub struct Links {
 impl Links {
     /// The best of these links for each producer and each set of commands.
     pub(super) fn best_of(tried: &[Link], takes_likely: bool) -> Self {
-        let mut good = Vec::from_iter(tried.iter().filter(|link| link.is_proven() || takes_likely && link.is_likely()));
+        let mut good = Vec::from_iter(
+            tried.iter().filter(|link| link.is_proven() || takes_likely && link.is_likely()),
+        );
         good.sort_by_key(|link| (link.is_proven(), link.score(false)));
         let mut best = Vec::<Link>::new();
         for link in good.into_iter().rev() {
             let beats = |better: &Link| {
-                let overlaps = better.fields.iter().any(|(field, _)| link.fields.iter().any(|it| it.0 == *field));
-                overlaps && (better.producer == link.producer || 4 * link.score(false) < 3 * better.score(false))
+                let overlaps = better
+                    .fields
+                    .iter()
+                    .any(|(field, _)| link.fields.iter().any(|it| it.0 == *field));
+                overlaps
+                    && (better.producer == link.producer
+                        || 4 * link.score(false) < 3 * better.score(false))
             };
             if !best.iter().any(beats) {
                 best.push(link.clone());
@@ -90,31 +105,43 @@ impl Links {
         Self { best, paths: BTreeSet::new() }
     }
 
-    /// Refuses a path with a step that seems to have been renamed. Its record would pass, and guard nothing.
+    /// Refuses a path with a step that seems to have been renamed. Its record would pass, and guard
+    /// nothing.
     pub fn check_paths(&self, command: &str) -> Result<(), String> {
         let Ok(command) = Value::parse(command) else { return Ok(()) };
         for leaf in leaves(&command, None) {
             let Value::Reference(path) = leaf.value else { continue };
             let is_near = |known: &&String| {
-                let differing = known.split('.').zip(path.split('.')).filter(|(one, other)| one != other).count();
-                differing == 1 && operation_of(known) == operation_of(&path) && is_sent(known) == is_sent(&path)
+                let differing = known
+                    .split('.')
+                    .zip(path.split('.'))
+                    .filter(|(one, other)| one != other)
+                    .count();
+                differing == 1
+                    && operation_of(known) == operation_of(&path)
+                    && is_sent(known) == is_sent(&path)
             };
-            let near = Vec::from_iter(self.paths.iter().filter(is_near).map(|known| format!("${known}")));
+            let near =
+                Vec::from_iter(self.paths.iter().filter(is_near).map(|known| format!("${known}")));
             if !self.paths.contains(&path) && !near.is_empty() {
-                return Err(format!("no answer has ${path} now, but some have {}", near.join(", ")));
+                return Err(format!(
+                    "no answer has ${path} now, but some have {}",
+                    near.join(", ")
+                ));
             }
         }
         Ok(())
     }
 
-    /// Draws a choice with references that goes before a command. If the command is useless without them, it also returns the
-    /// operation that should take its place.
+    /// Draws a choice with references that goes before a command. If the command is useless without
+    /// them, it also returns the operation that should take its place.
     pub fn choice(&self, command: &Value, draw: &mut Draw) -> Option<(String, Option<&str>)> {
         let slots = if self.best.is_empty() { return None } else { leaves(command, None) };
         let fitting = Vec::from_iter(self.best.iter().filter(|link| link.fits(&slots)));
         let link = (!fitting.is_empty()).then(|| draw.pick(&fitting))?;
         let is_needed = link.is_proven() && 2 * link.needed > link.known;
-        let has_one_source = link.fields.iter().all(|it| operation_of(&it.1) == operation_of(&link.fields[0].1));
+        let has_one_source =
+            link.fields.iter().all(|it| operation_of(&it.1) == operation_of(&link.fields[0].1));
         let spends = is_needed && has_one_source && 2 * link.spent > link.known;
         let which = match draw.below(if is_needed { 33 } else { 96 }) {
             // Another command may have begun what this one finishes.
@@ -130,7 +157,11 @@ impl Links {
         if link.fields.len() > 1 && draw.below(8) == 0 {
             partial.fields.remove(draw.below(link.fields.len()));
         }
-        let choice = format!("{} {} {which} else ", partial.bind(command, &slots).0, if spends { "spending" } else { "using" });
+        let choice = format!(
+            "{} {} {which} else ",
+            partial.bind(command, &slots).0,
+            if spends { "spending" } else { "using" }
+        );
         Some((choice, is_needed.then_some(&link.producer)))
     }
 }

@@ -38,12 +38,15 @@ fn choices(mut planned: &str) -> Result<(Vec<Choice>, &str), String> {
         if !spends && !parser.eat("using") {
             break;
         }
-        let which = match &*parser.value()?.to_string() {
-            "own" => Which::Own,
-            "other" => Which::Other,
-            "spent" => Which::Spent,
-            word => Which::Older(word.parse().map_err(|_| format!("found `{word}`, expected own, other, spent or a number"))?),
-        };
+        let which =
+            match &*parser.value()?.to_string() {
+                "own" => Which::Own,
+                "other" => Which::Other,
+                "spent" => Which::Spent,
+                word => Which::Older(word.parse().map_err(|_| {
+                    format!("found `{word}`, expected own, other, spent or a number")
+                })?),
+            };
         if !parser.eat("else") {
             return Err(parser.expected("`else` and a command"));
         }
@@ -96,14 +99,25 @@ impl Memory {
     }
 
     /// The first choice of a planned text whose references have values that its type accepts.
-    pub fn resolve(&mut self, client: u64, planned: &str, is_command: &dyn Fn(&str) -> bool) -> String {
+    pub fn resolve(
+        &mut self,
+        client: u64,
+        planned: &str,
+        is_command: &dyn Fn(&str) -> bool,
+    ) -> String {
         let (choices, last) = choices(planned).unwrap_or((Vec::new(), planned));
-        let mut commands = choices.into_iter().filter_map(|choice| Some(self.fill(client, choice)?.to_string()));
+        let mut commands =
+            choices.into_iter().filter_map(|choice| Some(self.fill(client, choice)?.to_string()));
         commands.find(|command| is_command(command)).unwrap_or_else(|| last.to_owned())
     }
 
-    /// Replaces the references. Those to one operation take one answer, and a path that occurs again takes the next one.
-    pub(super) fn fill(&mut self, client: u64, Choice { mut command, spends, which }: Choice) -> Option<Value> {
+    /// Replaces the references. Those to one operation take one answer, and a path that occurs
+    /// again takes the next one.
+    pub(super) fn fill(
+        &mut self,
+        client: u64,
+        Choice { mut command, spends, which }: Choice,
+    ) -> Option<Value> {
         let mut wanted: Vec<(String, usize, Vec<usize>)> = Vec::new();
         for place in command.places(&|part| matches!(part, Value::Reference(_))) {
             let path = command.at(&place).to_string().split_off(1);
@@ -114,14 +128,23 @@ impl Memory {
         wanted.sort_by_key(|(path, ..)| (is_sent(path), Reverse(path.matches('*').count())));
         let (mut anchors, mut used) = (Vec::<(usize, Source<'_>)>::new(), Vec::new());
         for (path, round, place) in &wanted {
-            let known = anchors.iter().find(|(its, (operation, ..))| its == round && *operation == operation_of(path));
-            let (operation, age, anchor) = known.map(|it| it.1).or_else(|| self.find(client, path, which, *round))?;
+            let known = anchors
+                .iter()
+                .find(|(its, (operation, ..))| its == round && *operation == operation_of(path));
+            let (operation, age, anchor) =
+                known.map(|it| it.1).or_else(|| self.find(client, path, which, *round))?;
             anchors.push((*round, (operation, age, anchor)));
             let leaves = &self.0[operation][age].leaves;
-            let is_beside = |leaf: &Leaf| leaf.entries.iter().zip(&leaves[anchor].entries).all(|(one, other)| one == other);
+            let is_beside = |leaf: &Leaf| {
+                leaf.entries.iter().zip(&leaves[anchor].entries).all(|(one, other)| one == other)
+            };
             let at = leaves.iter().position(|leaf| leaf.path == *path && is_beside(leaf))?;
             command.at(place).clone_from(&leaves[at].value);
-            used.extend((0..leaves.len()).filter(|at| spends && is_beside(&leaves[*at])).map(|at| (operation, age, at)));
+            used.extend(
+                (0..leaves.len())
+                    .filter(|at| spends && is_beside(&leaves[*at]))
+                    .map(|at| (operation, age, at)),
+            );
         }
         for (operation, age, at) in used {
             self.0.get_mut(operation)?[age].spent[at] = true;
@@ -129,13 +152,21 @@ impl Memory {
         Some(command)
     }
 
-    fn find<'a>(&self, client: u64, path: &'a str, which: Which, round: usize) -> Option<Source<'a>> {
+    fn find<'a>(
+        &self,
+        client: u64,
+        path: &'a str,
+        which: Which,
+        round: usize,
+    ) -> Option<Source<'a>> {
         let (mut best, mut rest) = (Vec::new(), Vec::new());
         for (age, exchange) in self.0.get(operation_of(path))?.iter().enumerate() {
             for at in (0..exchange.leaves.len()).filter(|at| exchange.leaves[*at].path == path) {
                 let source = (operation_of(path), age, at);
                 match (which, exchange.spent[at], exchange.client == client) {
-                    (Which::Spent, false, _) | (Which::Own, false, false) | (Which::Other, false, true) => rest.push(source),
+                    (Which::Spent, false, _)
+                    | (Which::Own, false, false)
+                    | (Which::Other, false, true) => rest.push(source),
                     (Which::Spent, true, _) | (_, false, _) => best.push(source),
                     (_, true, _) => {}
                 }

@@ -1,9 +1,11 @@
 //! Commands that reuse values of earlier answers, such as the receipt of a job.
 //!
-//! A plan cannot know those values, so it names them: `Ack($Take.Job.receipt) spending own else Take`. A reference names no single
-//! operation, so it keeps its meaning when shrinking removes others.
+//! A plan cannot know those values, so it names them:
+//! `Ack($Take.Job.receipt) spending own else Take`. A reference names no single operation, so it
+//! keeps its meaning when shrinking removes others.
 //!
-//! Read next: `memory` resolves references during a run, `links` puts them into plans, `study` finds out where they belong.
+//! Read next: `memory` resolves references during a run, `links` puts them into plans, `study`
+//! finds out where they belong.
 
 mod links;
 mod memory;
@@ -33,7 +35,12 @@ struct Leaf {
 
 /// The leaves of a command, or of its answer.
 fn leaves(command: &Value, answer: Option<&Value>) -> Vec<Leaf> {
-    let mut at = Leaf { path: word(command.operation()), place: Vec::new(), entries: Vec::new(), value: Value::Hole };
+    let mut at = Leaf {
+        path: word(command.operation()),
+        place: Vec::new(),
+        entries: Vec::new(),
+        value: Value::Hole,
+    };
     if answer.is_none() {
         at.path = format!("{}.{SENT}", at.path);
     }
@@ -43,10 +50,15 @@ fn leaves(command: &Value, answer: Option<&Value>) -> Vec<Leaf> {
 }
 
 fn collect(value: &Value, mut at: Leaf, leaves: &mut Vec<Leaf>) {
-    let Value::Group(name, form, items) = value else { return leaves.push(Leaf { value: value.clone(), ..at }) };
+    let Value::Group(name, form, items) = value else {
+        return leaves.push(Leaf { value: value.clone(), ..at });
+    };
     // Such a group may be the bytes of one token.
     let is_array = *form == Form::Tuple && items.len() > 3;
-    if name.is_empty() && (is_array || *form == Form::List) && items.iter().all(|item| matches!(item, Value::Number(..))) {
+    if name.is_empty()
+        && (is_array || *form == Form::List)
+        && items.iter().all(|item| matches!(item, Value::Number(..)))
+    {
         leaves.push(Leaf { value: value.clone(), ..at.clone() });
         if is_array {
             return;

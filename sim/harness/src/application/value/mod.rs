@@ -1,7 +1,8 @@
 //! A user's value without its type: a tree whose text is one line of RON.
 //!
-//! Equal values have equal trees, because hash maps and hash sets are sorted. The crate `ron` has no such tree, and does not read
-//! back all tagged and flattened types. Read next: `write` and `read` for the types, `text` for the syntax.
+//! Equal values have equal trees, because hash maps and hash sets are sorted. The crate `ron` has
+//! no such tree, and does not read back all tagged and flattened types. Read next: `write` and
+//! `read` for the types, `text` for the syntax.
 
 mod read;
 mod text;
@@ -71,21 +72,30 @@ pub fn difference(one: &str, other: &str) -> Option<String> {
 }
 
 fn differ(path: &str, one: Option<&Value>, other: Option<&Value>) -> String {
-    if let (Some(Value::Group(name, form, ours)), Some(Value::Group(their_name, their_form, theirs))) = (one, other)
+    if let (
+        Some(Value::Group(name, form, ours)),
+        Some(Value::Group(their_name, their_form, theirs)),
+    ) = (one, other)
         && (name, form) == (their_name, their_form)
     {
         let (ours, theirs) = (steps(*form, ours), steps(*form, theirs));
         for (step, _) in ours.iter().chain(&theirs) {
-            let [one, other] = [&ours, &theirs].map(|steps| steps.iter().find(|it| it.0 == *step).map(|it| it.1));
+            let [one, other] =
+                [&ours, &theirs].map(|steps| steps.iter().find(|it| it.0 == *step).map(|it| it.1));
             if one != other {
                 return differ(&format!("{path}{step}"), one, other);
             }
         }
     }
-    let [one, other] = [one, other].map(|value| value.map_or_else(|| "missing".to_owned(), Value::to_string));
+    let [one, other] =
+        [one, other].map(|value| value.map_or_else(|| "missing".to_owned(), Value::to_string));
     let same = one.chars().zip(other.chars()).take_while(|(one, other)| one == other).count();
     let [one, other] = [one, other].map(|text| excerpt(&text, same.saturating_sub(SHOWN_MAX / 2)));
-    let field = if path.is_empty() { "it".to_owned() } else { format!("`{}`", path.trim_start_matches('.')) };
+    let field = if path.is_empty() {
+        "it".to_owned()
+    } else {
+        format!("`{}`", path.trim_start_matches('.'))
+    };
     format!("{field} is {one} in one and {other} in the other")
 }
 
@@ -98,7 +108,11 @@ fn steps(form: Form, items: &[Value]) -> Vec<(String, &Value)> {
         Form::Struct => format!(".{key}"),
         Form::Map => format!("[{key}]"),
     };
-    items.chunks(form.width()).enumerate().map(|(at, entry)| (step(at, &entry[0]), &entry[entry.len() - 1])).collect()
+    items
+        .chunks(form.width())
+        .enumerate()
+        .map(|(at, entry)| (step(at, &entry[0]), &entry[entry.len() - 1]))
+        .collect()
 }
 
 fn excerpt(text: &str, from: usize) -> String {
@@ -138,7 +152,8 @@ impl Value {
     /// The variant or the tag of a command.
     pub(super) fn operation(&self) -> &str {
         let fields = if let Self::Group(_, Form::Struct, items) = self { &items[..] } else { &[] };
-        let mut names = [self].into_iter().chain(fields.iter().skip(1).step_by(2)).filter_map(Self::name);
+        let mut names =
+            [self].into_iter().chain(fields.iter().skip(1).step_by(2)).filter_map(Self::name);
         names.find(|name| !text::KEYWORDS.contains(name)).map_or(COMMAND, text::meant)
     }
 
@@ -151,20 +166,29 @@ impl Value {
 
     /// An answer without its data, such as `Err(Stale)`.
     pub(super) fn kind(&self) -> String {
-        self.variants(3).unwrap_or_else(|| if *self == Self::UNIT { "()" } else { "a value" }.to_owned())
+        self.variants(3)
+            .unwrap_or_else(|| if *self == Self::UNIT { "()" } else { "a value" }.to_owned())
     }
 
     fn variants(&self, depth: usize) -> Option<String> {
         let deeper = depth.checked_sub(1)?;
         match self {
             Self::Word(name) => Some(text::meant(name).to_owned()),
-            Self::Group(_, Form::List | Form::Map, items) => Some(if items.is_empty() { "[]" } else { "[..]" }.to_owned()),
+            Self::Group(_, Form::List | Form::Map, items) => {
+                Some(if items.is_empty() { "[]" } else { "[..]" }.to_owned())
+            }
             Self::Group(name, form, items) if name.is_empty() => {
                 items.chunks(form.width()).find_map(|entry| entry.last()?.variants(deeper))
             }
             Self::Group(name, form, items) => {
-                let inner = items.first().filter(|_| *form == Form::Wrapper).and_then(|inner| inner.variants(deeper));
-                Some(text::meant(name).to_owned() + &inner.map(|inner| format!("({inner})")).unwrap_or_default())
+                let inner = items
+                    .first()
+                    .filter(|_| *form == Form::Wrapper)
+                    .and_then(|inner| inner.variants(deeper));
+                Some(
+                    text::meant(name).to_owned()
+                        + &inner.map(|inner| format!("({inner})")).unwrap_or_default(),
+                )
             }
             _ => None,
         }
@@ -198,9 +222,16 @@ mod tests {
     #[test]
     fn a_value_comes_back_from_its_text_and_from_the_ron_of_older_records() {
         let map = BTreeMap::from([((0, true), Some(None)), ((1, false), Some(Some(())))]);
-        let texts =
-            ["\"\\\n\0\u{7f}é $ else".to_owned(), "€".repeat(90)].map(|text| Command::Texts('\'', text, c"\xff\"".into()));
-        let value = (texts, vec![Command::None, Command::Empty {}, Command::Nested { id: Id(1), one: (i64::MIN,), map }]);
+        let texts = ["\"\\\n\0\u{7f}é $ else".to_owned(), "€".repeat(90)]
+            .map(|text| Command::Texts('\'', text, c"\xff\"".into()));
+        let value = (
+            texts,
+            vec![
+                Command::None,
+                Command::Empty {},
+                Command::Nested { id: Id(1), one: (i64::MIN,), map },
+            ],
+        );
         for text in [text(&value), ron::to_string(&value).expect("RON")] {
             assert_eq!(parse(&text).as_ref(), Ok(&value), "{text}");
             assert!(text.char_indices().all(|(end, _)| Value::parse(&text[..end]).is_err()));
@@ -211,7 +242,13 @@ mod tests {
     fn a_difference_names_its_field() {
         let of = |other| difference("(jobs: {2: Some((owner: 1))})", other).unwrap_or_default();
         assert_eq!(of("(jobs: {2: Some((owner: 1))})"), "");
-        assert_eq!(of("(jobs: {2: Some((owner: 3))})"), "`jobs[2].owner` is 1 in one and 3 in the other");
-        assert_eq!(of("(jobs: {1: None, 2: Some((owner: 1))})"), "`jobs[1]` is missing in one and None in the other");
+        assert_eq!(
+            of("(jobs: {2: Some((owner: 3))})"),
+            "`jobs[2].owner` is 1 in one and 3 in the other"
+        );
+        assert_eq!(
+            of("(jobs: {1: None, 2: Some((owner: 1))})"),
+            "`jobs[1]` is missing in one and None in the other"
+        );
     }
 }

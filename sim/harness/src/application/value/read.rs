@@ -1,4 +1,5 @@
-//! The `Deserializer` that gives a [`Value`] its type, and the hints that a type gives by refusing one.
+//! The `Deserializer` that gives a [`Value`] its type, and the hints that a type gives by refusing
+//! one.
 
 use std::cell::RefCell;
 use std::fmt::Display;
@@ -30,7 +31,8 @@ thread_local! {
     static HINTS: RefCell<Option<Vec<Hint>>> = const { RefCell::new(None) };
 }
 
-/// Returns the hints of a reading that fails. It has several if an untagged enum has tried its variants.
+/// Returns the hints of a reading that fails. It has several if an untagged enum has tried its
+/// variants.
 pub fn hints(read: &dyn Fn() -> Result<(), Refusal>) -> Result<(), Vec<Hint>> {
     HINTS.set(Some(Vec::new()));
     let (result, all) = (read(), HINTS.take().unwrap_or_default());
@@ -48,7 +50,8 @@ pub struct Refusal(String, Option<Hint>);
 
 impl Refusal {
     fn new(why: String, hint: Option<Hint>) -> Self {
-        HINTS.with_borrow_mut(|hints| hints.iter_mut().for_each(|hints| hints.extend(hint.clone())));
+        HINTS
+            .with_borrow_mut(|hints| hints.iter_mut().for_each(|hints| hints.extend(hint.clone())));
         Self(why, hint)
     }
 }
@@ -70,7 +73,10 @@ impl de::Error for Refusal {
     }
 
     fn unknown_variant(found: &str, variants: &'static [&'static str]) -> Self {
-        Self::new(format!("found `{found}`, expected one of {}", variants.join(", ")), Some(Hint::Variants(variants)))
+        Self::new(
+            format!("found `{found}`, expected one of {}", variants.join(", ")),
+            Some(Hint::Variants(variants)),
+        )
     }
 
     fn unknown_field(found: &str, fields: &'static [&'static str]) -> Self {
@@ -106,7 +112,8 @@ fn number(digits: &str) -> Result<Number, Refusal> {
 
 impl Value {
     fn inside(&self, wrapper: &str) -> Option<&Self> {
-        matches!(self, Self::Group(name, Form::Wrapper, _) if name == wrapper).then(|| &self.items()[0])
+        matches!(self, Self::Group(name, Form::Wrapper, _) if name == wrapper)
+            .then(|| &self.items()[0])
     }
 
     /// The content of a variant.
@@ -123,7 +130,8 @@ impl<'de> Deserializer<'de> for &Value {
     type Error = Refusal;
 
     serde::forward_to_deserialize_any! {
-        bool u8 u16 u32 u64 u128 i8 i16 i32 i64 i128 f32 f64 char str string bytes byte_buf unit unit_struct seq map identifier
+        bool u8 u16 u32 u64 u128 i8 i16 i32 i64 i128 f32 f64 char str string bytes byte_buf unit
+        unit_struct seq map identifier
         ignored_any
     }
 
@@ -151,16 +159,26 @@ impl<'de> Deserializer<'de> for &Value {
                 ("Some", Form::Wrapper) => visitor.visit_some(&items[0]),
                 _ => visitor.visit_map(&mut Items(&[Value::Word(name.clone()), self.content()])),
             },
-            Value::Reference(_) => Err(Refusal::invalid_type(Unexpected::Other(REFERENCE), &visitor)),
+            Value::Reference(_) => {
+                Err(Refusal::invalid_type(Unexpected::Other(REFERENCE), &visitor))
+            }
             Value::Hole => Newtypes(5).deserialize_any(visitor),
         }
     }
 
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Refusal> {
-        if self.name() == Some("None") { visitor.visit_none() } else { visitor.visit_some(self.inside("Some").unwrap_or(self)) }
+        if self.name() == Some("None") {
+            visitor.visit_none()
+        } else {
+            visitor.visit_some(self.inside("Some").unwrap_or(self))
+        }
     }
 
-    fn deserialize_newtype_struct<V: Visitor<'de>>(self, name: &str, visitor: V) -> Result<V::Value, Refusal> {
+    fn deserialize_newtype_struct<V: Visitor<'de>>(
+        self,
+        name: &str,
+        visitor: V,
+    ) -> Result<V::Value, Refusal> {
         visitor.visit_newtype_struct(self.inside("").or(self.inside(name)).unwrap_or(self))
     }
 
@@ -171,40 +189,65 @@ impl<'de> Deserializer<'de> for &Value {
         }
     }
 
-    fn deserialize_tuple_struct<V: Visitor<'de>>(self, _: &str, length: usize, visitor: V) -> Result<V::Value, Refusal> {
+    fn deserialize_tuple_struct<V: Visitor<'de>>(
+        self,
+        _: &str,
+        length: usize,
+        visitor: V,
+    ) -> Result<V::Value, Refusal> {
         self.deserialize_tuple(length, visitor)
     }
 
-    fn deserialize_struct<V: Visitor<'de>>(self, _: &str, _: &[&str], visitor: V) -> Result<V::Value, Refusal> {
+    fn deserialize_struct<V: Visitor<'de>>(
+        self,
+        _: &str,
+        _: &[&str],
+        visitor: V,
+    ) -> Result<V::Value, Refusal> {
         match self {
-            Value::Group(_, form, items) if *form == Form::Struct || items.is_empty() => visitor.visit_map(&mut Items(items)),
+            Value::Group(_, form, items) if *form == Form::Struct || items.is_empty() => {
+                visitor.visit_map(&mut Items(items))
+            }
             _ => self.deserialize_any(visitor),
         }
     }
 
-    fn deserialize_enum<V: Visitor<'de>>(self, _: &str, _: &[&str], visitor: V) -> Result<V::Value, Refusal> {
+    fn deserialize_enum<V: Visitor<'de>>(
+        self,
+        _: &str,
+        _: &[&str],
+        visitor: V,
+    ) -> Result<V::Value, Refusal> {
         match (self.name(), self) {
             (Some(name), _) => visitor.visit_enum(Variant(meant(name), self.content())),
             (_, Value::Text(name)) => visitor.visit_enum(Variant(name, Value::UNIT)),
-            (_, Value::Hole) => Err(Refusal::invalid_type(Unexpected::NewtypeStruct, &"string or map")),
+            (_, Value::Hole) => {
+                Err(Refusal::invalid_type(Unexpected::NewtypeStruct, &"string or map"))
+            }
             _ => self.deserialize_any(visitor),
         }
     }
 }
 
-/// A hole looks like so many newtypes. Serde's buffer for tagged types keeps them, and no other visitor takes them.
+/// A hole looks like so many newtypes. Serde's buffer for tagged types keeps them, and no other
+/// visitor takes them.
 struct Newtypes(u8);
 
 impl<'de> Deserializer<'de> for Newtypes {
     type Error = Refusal;
 
     serde::forward_to_deserialize_any! {
-        bool u8 u16 u32 u64 u128 i8 i16 i32 i64 i128 f32 f64 char str string bytes byte_buf unit unit_struct seq map identifier
+        bool u8 u16 u32 u64 u128 i8 i16 i32 i64 i128 f32 f64 char str string bytes byte_buf unit
+        unit_struct seq map identifier
         ignored_any option newtype_struct tuple tuple_struct struct enum
     }
 
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Refusal> {
-        if self.0 == 0 { visitor.visit_unit() } else { visitor.visit_newtype_struct(Self(self.0 - 1)) }
+        if self.0 == 0 {
+            visitor.visit_unit()
+        } else {
+            visitor.visit_newtype_struct(Self(self.0 - 1))
+        }
     }
 }
 
@@ -219,14 +262,19 @@ impl Items<'_> {
     }
 
     fn end(&self) -> Result<(), Refusal> {
-        self.0.first().map_or(Ok(()), |item| Err(Refusal(format!("found `{item}`, expected no further item"), None)))
+        self.0.first().map_or(Ok(()), |item| {
+            Err(Refusal(format!("found `{item}`, expected no further item"), None))
+        })
     }
 }
 
 impl<'de> de::SeqAccess<'de> for Items<'_> {
     type Error = Refusal;
 
-    fn next_element_seed<T: DeserializeSeed<'de>>(&mut self, seed: T) -> Result<Option<T::Value>, Refusal> {
+    fn next_element_seed<T: DeserializeSeed<'de>>(
+        &mut self,
+        seed: T,
+    ) -> Result<Option<T::Value>, Refusal> {
         self.0.split_off_first().map(|item| seed.deserialize(item)).transpose()
     }
 }
@@ -234,7 +282,10 @@ impl<'de> de::SeqAccess<'de> for Items<'_> {
 impl<'de> de::MapAccess<'de> for Items<'_> {
     type Error = Refusal;
 
-    fn next_key_seed<K: DeserializeSeed<'de>>(&mut self, seed: K) -> Result<Option<K::Value>, Refusal> {
+    fn next_key_seed<K: DeserializeSeed<'de>>(
+        &mut self,
+        seed: K,
+    ) -> Result<Option<K::Value>, Refusal> {
         de::SeqAccess::next_element_seed(self, seed)
     }
 
@@ -266,7 +317,11 @@ impl<'de> de::VariantAccess<'de> for Variant<'_> {
         seed.deserialize(&self.1)
     }
 
-    fn tuple_variant<V: Visitor<'de>>(self, length: usize, visitor: V) -> Result<V::Value, Refusal> {
+    fn tuple_variant<V: Visitor<'de>>(
+        self,
+        length: usize,
+        visitor: V,
+    ) -> Result<V::Value, Refusal> {
         self.1.deserialize_tuple(length, visitor)
     }
 

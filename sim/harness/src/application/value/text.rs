@@ -1,5 +1,5 @@
-//! The text of a [`Value`]. It is RON, with three additions: `"x"*300` repeats a text, `$Take.id` is a reference, and backticks
-//! enclose a name that RON cannot spell.
+//! The text of a [`Value`]. It is RON, with three additions: `"x"*300` repeats a text, `$Take.id`
+//! is a reference, and backticks enclose a name that RON cannot spell.
 
 use std::fmt::{self, Display, Formatter};
 
@@ -21,7 +21,10 @@ fn is_raw(letter: char) -> bool {
 
 /// The spelling of the name of a field or a variant.
 pub fn spelled(name: &str) -> String {
-    if name.starts_with(|first: char| !first.is_ascii_digit()) && name.chars().all(is_plain) && !KEYWORDS.contains(&name) {
+    if name.starts_with(|first: char| !first.is_ascii_digit())
+        && name.chars().all(is_plain)
+        && !KEYWORDS.contains(&name)
+    {
         name.to_owned()
     } else if name.chars().all(is_raw) {
         format!("r#{name}")
@@ -40,7 +43,9 @@ impl Display for Value {
         match self {
             Self::Word(word) | Self::Number(word, _) => f.write_str(word),
             Self::Text(text) => match (text.chars().next(), text.chars().count()) {
-                (Some(first), count) if REPEATS.contains(&count) && text.chars().all(|letter| letter == first) => {
+                (Some(first), count)
+                    if REPEATS.contains(&count) && text.chars().all(|letter| letter == first) =>
+                {
                     write!(f, "{:?}*{count}", first.to_string())
                 }
                 _ => write!(f, "{text:?}"),
@@ -103,20 +108,27 @@ impl<'a> Parser<'a> {
 
     fn take(&mut self, belongs: fn(char) -> bool) -> &'a str {
         let taken;
-        (taken, self.0) = self.0.split_at(self.0.find(|letter| !belongs(letter)).unwrap_or(self.0.len()));
+        (taken, self.0) =
+            self.0.split_at(self.0.find(|letter| !belongs(letter)).unwrap_or(self.0.len()));
         taken
     }
 
     fn nested(&mut self, depth: usize) -> Result<Value, String> {
         self.0 = self.0.trim_start();
         let name = match self.0.as_bytes() {
-            _ if depth > DEPTH_MAX => return Err(self.expected(&format!("at most {DEPTH_MAX} levels"))),
+            _ if depth > DEPTH_MAX => {
+                return Err(self.expected(&format!("at most {DEPTH_MAX} levels")));
+            }
             [b'[', ..] => return self.group(String::new(), Form::List, "]", depth),
             [b'{', ..] => return self.group(String::new(), Form::Map, "}", depth),
             [b'"' | b'\'', ..] => return self.text(),
-            [b'0'..=b'9' | b'-', ..] => return Ok(Value::Number(self.take(is_raw).replace('_', ""), "")),
+            [b'0'..=b'9' | b'-', ..] => {
+                return Ok(Value::Number(self.take(is_raw).replace('_', ""), ""));
+            }
             [b'b', b'"', ..] if self.eat("b") => return self.quoted().map(Value::Bytes),
-            _ if self.eat("$") => return Ok(Value::Reference(self.take(|it| is_raw(it) || it == '*').to_owned())),
+            _ if self.eat("$") => {
+                return Ok(Value::Reference(self.take(|it| is_raw(it) || it == '*').to_owned()));
+            }
             _ if self.eat("r#") => format!("r#{}", self.take(is_raw)),
             _ if self.eat("`") => {
                 let name = format!("`{}`", self.take(|letter| letter != '`'));
@@ -133,7 +145,13 @@ impl<'a> Parser<'a> {
         }
     }
 
-    fn group(&mut self, name: String, mut form: Form, close: &str, depth: usize) -> Result<Value, String> {
+    fn group(
+        &mut self,
+        name: String,
+        mut form: Form,
+        close: &str,
+        depth: usize,
+    ) -> Result<Value, String> {
         self.0 = &self.0[1..];
         let (mut items, mut has_comma) = (Vec::new(), true);
         while !self.eat(close) {
@@ -145,30 +163,43 @@ impl<'a> Parser<'a> {
                 form = Form::Struct;
             }
             if form.width() == 2 {
-                items.push(if self.eat(":") { self.nested(depth + 1)? } else { return Err(self.expected("`:`")) });
+                items.push(if self.eat(":") {
+                    self.nested(depth + 1)?
+                } else {
+                    return Err(self.expected("`:`"));
+                });
             }
             has_comma = self.eat(",");
         }
         Ok(Value::Group(
             name,
-            if (form, items.len(), has_comma) == (Form::Tuple, 1, false) { Form::Wrapper } else { form },
+            if (form, items.len(), has_comma) == (Form::Tuple, 1, false) {
+                Form::Wrapper
+            } else {
+                form
+            },
             items,
         ))
     }
 
     fn text(&mut self) -> Result<Value, String> {
-        let text = String::from_utf8(self.quoted()?).map_err(|_| self.expected("a text in UTF-8 before it"))?;
+        let text = String::from_utf8(self.quoted()?)
+            .map_err(|_| self.expected("a text in UTF-8 before it"))?;
         if !self.eat("*") {
             return Ok(Value::Text(text));
         }
         let refused = self.expected(&format!("a count for at most {} characters", REPEATS.end()));
-        let count =
-            self.take(is_plain).parse().ok().filter(|count| text.chars().count().saturating_mul(*count) <= *REPEATS.end());
+        let count = self
+            .take(is_plain)
+            .parse()
+            .ok()
+            .filter(|count| text.chars().count().saturating_mul(*count) <= *REPEATS.end());
         Ok(Value::Text(text.repeat(count.ok_or(refused)?)))
     }
 
     fn quoted(&mut self) -> Result<Vec<u8>, String> {
-        let (bytes, rest) = unquote(self.0).ok_or_else(|| self.expected("a closed text with Rust's escapes"))?;
+        let (bytes, rest) =
+            unquote(self.0).ok_or_else(|| self.expected("a closed text with Rust's escapes"))?;
         self.0 = rest;
         Ok(bytes)
     }
@@ -186,11 +217,16 @@ fn unquote(text: &str) -> Option<(Vec<u8>, &str)> {
                 't' => '\t',
                 '0' => '\0',
                 'x' => {
-                    bytes.push(u8::from_str_radix(&String::from_iter(letters.by_ref().take(2)), 16).ok()?);
+                    bytes.push(
+                        u8::from_str_radix(&String::from_iter(letters.by_ref().take(2)), 16)
+                            .ok()?,
+                    );
                     continue;
                 }
                 'u' => {
-                    let digits = String::from_iter(letters.by_ref().skip(1).take_while(|digit| *digit != '}'));
+                    let digits = String::from_iter(
+                        letters.by_ref().skip(1).take_while(|digit| *digit != '}'),
+                    );
                     char::from_u32(u32::from_str_radix(&digits, 16).ok()?)?
                 }
                 letter => Some(letter).filter(|letter| "\\\"'".contains(*letter))?,

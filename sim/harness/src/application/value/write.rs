@@ -37,8 +37,14 @@ impl ser::Serializer for Writer {
     type SerializeStruct = Open;
     type SerializeStructVariant = Open;
 
-    numbers!(serialize_u8(u8) serialize_u16(u16) serialize_u32(u32) serialize_u64(u64) serialize_u128(u128) serialize_f32(f32));
-    numbers!(serialize_i8(i8) serialize_i16(i16) serialize_i32(i32) serialize_i64(i64) serialize_i128(i128) serialize_f64(f64));
+    numbers!(
+        serialize_u8(u8) serialize_u16(u16) serialize_u32(u32) serialize_u64(u64)
+        serialize_u128(u128) serialize_f32(f32)
+    );
+    numbers!(
+        serialize_i8(i8) serialize_i16(i16) serialize_i32(i32) serialize_i64(i64)
+        serialize_i128(i128) serialize_f64(f64)
+    );
 
     fn serialize_bool(self, value: bool) -> Written {
         Ok(Value::Word(value.to_string()))
@@ -80,7 +86,13 @@ impl ser::Serializer for Writer {
         Ok(Value::group(Form::Wrapper, vec![Value::of(value)]))
     }
 
-    fn serialize_newtype_variant<T: Serialize + ?Sized>(self, _: &str, _: u32, variant: &str, value: &T) -> Written {
+    fn serialize_newtype_variant<T: Serialize + ?Sized>(
+        self,
+        _: &str,
+        _: u32,
+        variant: &str,
+        value: &T,
+    ) -> Written {
         Ok(Value::Group(spelled(variant), Form::Wrapper, vec![Value::of(value)]))
     }
 
@@ -96,7 +108,13 @@ impl ser::Serializer for Writer {
         Ok(Open::new(Form::Tuple))
     }
 
-    fn serialize_tuple_variant(self, _: &str, _: u32, variant: &str, _: usize) -> Result<Open, Error> {
+    fn serialize_tuple_variant(
+        self,
+        _: &str,
+        _: u32,
+        variant: &str,
+        _: usize,
+    ) -> Result<Open, Error> {
         Ok(Open { name: spelled(variant), ..Open::new(Form::Tuple) })
     }
 
@@ -108,7 +126,13 @@ impl ser::Serializer for Writer {
         Ok(Open::new(Form::Struct))
     }
 
-    fn serialize_struct_variant(self, _: &str, _: u32, variant: &str, _: usize) -> Result<Open, Error> {
+    fn serialize_struct_variant(
+        self,
+        _: &str,
+        _: u32,
+        variant: &str,
+        _: usize,
+    ) -> Result<Open, Error> {
         Ok(Open { name: spelled(variant), ..Open::new(Form::Struct) })
     }
 
@@ -118,7 +142,10 @@ impl ser::Serializer for Writer {
         Ok(open.close())
     }
 
-    fn collect_map<K: Serialize, V: Serialize, I: IntoIterator<Item = (K, V)>>(self, items: I) -> Written {
+    fn collect_map<K: Serialize, V: Serialize, I: IntoIterator<Item = (K, V)>>(
+        self,
+        items: I,
+    ) -> Written {
         let mut open = Open { sorts: is_hashed::<I>(), ..Open::new(Form::Map) };
         items.into_iter().try_for_each(|(key, value)| open.serialize_entry(&key, &value))?;
         Ok(open.close())
@@ -153,7 +180,9 @@ impl Open {
         if self.sorts || self.order.is_some_and(MapOrder::may_be_hashed) {
             let rest = self.items.split_off(self.fields);
             let mut entries = Vec::from_iter(rest.chunks(self.form.width()));
-            let digits = |entry: &[Value]| if let Value::Number(digits, _) = &entry[0] { digits.len() } else { 0 };
+            let digits = |entry: &[Value]| {
+                if let Value::Number(digits, _) = &entry[0] { digits.len() } else { 0 }
+            };
             entries.sort_unstable_by_key(|entry| (digits(entry), *entry));
             self.items.extend(entries.concat());
         }
@@ -175,7 +204,9 @@ macro_rules! group {
 
             $($more)?
 
-            fn $method<T: Serialize + ?Sized>(&mut self, $($field: &'static str,)? value: &T) -> Result<(), Error> {
+            fn $method<T: Serialize + ?Sized>(
+                &mut self, $($field: &'static str,)? value: &T
+            ) -> Result<(), Error> {
                 $(self.items.push(Value::Word(spelled($field)));)?
                 self.push(Value::of(value), is_name::<T>());
                 Ok(())

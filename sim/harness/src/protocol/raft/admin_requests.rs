@@ -1,4 +1,5 @@
-//! The admin requests that operators give to the nodes of a Raft. Not here: their times and targets (`run::faults`).
+//! The admin requests that operators give to the nodes of a Raft. Not here: their times and targets
+//! (`run::faults`).
 
 use squall_raft::types::NodeId;
 
@@ -10,7 +11,8 @@ use crate::run::context::Context;
 use crate::run::faults::actions::Order as Planned;
 use crate::run::sight::position;
 
-/// An operator's request. Like a request, it may come late or twice, and to a node that does not lead any more.
+/// An operator's request. Like a request, it may come late or twice, and to a node that does not
+/// lead any more.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Order {
@@ -20,8 +22,8 @@ pub enum Order {
     Snapshot,
     /// Transfer leadership to the node with this id.
     HandOver(u64),
-    /// Change the members to these ids. A node that leaves keeps running, and may join again. It keeps its journal, unless the
-    /// protocol [rejoins](crate::protocol::Protocol::REJOINS).
+    /// Change the members to these ids. A node that leaves keeps running, and may join again. It
+    /// keeps its journal, unless the protocol [rejoins](crate::protocol::Protocol::REJOINS).
     #[non_exhaustive]
     Members {
         /// There is at least one voter.
@@ -46,7 +48,9 @@ pub(crate) fn give(
 ) {
     let ids = protocol.claims.ids.draw(cx.plan.seed, cx.plan.nodes);
     for node in to.map_or_else(|| cx.judge.sight.cluster.leaders().collect(), |to| vec![to]) {
-        let Some(order) = order_for(node, planned, cx.judge.raft.node(node).members, &ids) else { continue };
+        let Some(order) = order_for(node, planned, cx.judge.raft.node(node).members, &ids) else {
+            continue;
+        };
         cx.request(NodeId(node), Asking::Order(fault, order));
     }
 }
@@ -59,7 +63,11 @@ fn order_for(asked: u64, planned: &Planned, members: Members, ids: &[u64]) -> Op
         _ => Place::Outside,
     };
     let change = |place: &dyn Fn(u64) -> Place| {
-        let with = |wanted| Vec::from_iter((1..).zip(ids).filter(|(node, _)| place(*node) == wanted).map(|(_, id)| *id));
+        let with = |wanted| {
+            Vec::from_iter(
+                (1..).zip(ids).filter(|(node, _)| place(*node) == wanted).map(|(_, id)| *id),
+            )
+        };
         let (voters, learners) = (with(Place::Voter), with(Place::Learner));
         (!voters.is_empty()).then_some(Order::Members { voters, learners })
     };
@@ -67,18 +75,26 @@ fn order_for(asked: u64, planned: &Planned, members: Members, ids: &[u64]) -> Op
     match planned {
         Planned::Campaign => Some(Order::Campaign),
         Planned::Snapshot => Some(Order::Snapshot),
-        Planned::HandOver(to) => {
-            [*to].into_iter().chain(members.voters.iter()).find(|to| *to != asked).map(|to| Order::HandOver(ids[position(to)]))
+        Planned::HandOver(to) => [*to]
+            .into_iter()
+            .chain(members.voters.iter())
+            .find(|to| *to != asked)
+            .map(|to| Order::HandOver(ids[position(to)])),
+        Planned::Members { nodes, key } => {
+            change(&|node| match (present(node), mix(*key, node, asked, 0, 0) % 8) {
+                (place, drawn) if !nodes.contains(&node) || nodes.len() > 1 && drawn >= 4 => place,
+                (Place::Voter, 0 | 1) | (Place::Outside, 0) => Place::Learner,
+                (Place::Voter, _) | (Place::Learner, 0) => Place::Outside,
+                _ => Place::Voter,
+            })
         }
-        Planned::Members { nodes, key } => change(&|node| match (present(node), mix(*key, node, asked, 0, 0) % 8) {
-            (place, drawn) if !nodes.contains(&node) || nodes.len() > 1 && drawn >= 4 => place,
-            (Place::Voter, 0 | 1) | (Place::Outside, 0) => Place::Learner,
-            (Place::Voter, _) | (Place::Learner, 0) => Place::Outside,
-            _ => Place::Voter,
-        }),
         Planned::Change { voters, learners, without } => change(&|node| {
-            let places = [(voters, Place::Voter), (learners, Place::Learner), (without, Place::Outside)];
-            places.iter().find(|(nodes, _)| nodes.contains(&node)).map_or(present(node), |(_, place)| *place)
+            let places =
+                [(voters, Place::Voter), (learners, Place::Learner), (without, Place::Outside)];
+            places
+                .iter()
+                .find(|(nodes, _)| nodes.contains(&node))
+                .map_or(present(node), |(_, place)| *place)
         }),
         _ => unreachable!("clippy demands an arm for each variant"),
     }

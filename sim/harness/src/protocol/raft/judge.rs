@@ -1,6 +1,8 @@
-//! Translates the reports of Raft nodes for checks, marks and triggers, and counts each quorum again.
+//! Translates the reports of Raft nodes for checks, marks and triggers, and counts each quorum
+//! again.
 //!
-//! Reports have no content of entries. So the hash of a log covers its terms, and different commands show in the digests of states.
+//! Reports have no content of entries. So the hash of a log covers its terms, and different
+//! commands show in the digests of states.
 
 use std::collections::BTreeMap;
 
@@ -39,7 +41,8 @@ pub(crate) struct Known {
     /// The term of each entry, also of those that were purged.
     pub log: Vec<u64>,
     pub commit: u64,
-    /// The end of the last snapshot that it has restored. The report of an earlier commit may follow it.
+    /// The end of the last snapshot that it has restored. The report of an earlier commit may
+    /// follow it.
     restored: u64,
     pub applied: u64,
     pub digest: u64,
@@ -66,8 +69,14 @@ impl Known {
 
 impl RaftJudge {
     pub fn new(nodes: u64) -> Self {
-        let members = Members { voters: (1..=nodes).fold(Nodes::default(), Nodes::with), ..Members::default() };
-        let (any, nodes) = (AnyRaft::new(nodes, false), (0..nodes).map(|_| Known { members, ..Known::default() }).collect());
+        let members = Members {
+            voters: (1..=nodes).fold(Nodes::default(), Nodes::with),
+            ..Members::default()
+        };
+        let (any, nodes) = (
+            AnyRaft::new(nodes, false),
+            (0..nodes).map(|_| Known { members, ..Known::default() }).collect(),
+        );
         Self {
             any,
             nodes,
@@ -90,12 +99,18 @@ impl RaftJudge {
         self.any.see(at, &Seen::Stopped { node: at.node }, sight);
     }
 
-    /// Returns whether a leader's members are committed, and every node but one has them on its disk.
+    /// Returns whether a leader's members are committed, and every node but one has them on its
+    /// disk.
     pub fn have_all_but(&self, left_out: u64, leader: u64) -> bool {
         let own = self.node(leader);
-        let stored = self.entries.get(&own.entry(own.members_since)).map(|written| written.stored).unwrap_or_default();
+        let stored = self
+            .entries
+            .get(&own.entry(own.members_since))
+            .map(|written| written.stored)
+            .unwrap_or_default();
         let has_them = |node| stored.has(node) && self.node(node).members == own.members;
-        own.commit >= own.members_since && (1..=self.nodes.len() as u64).filter(|node| *node != left_out).all(has_them)
+        own.commit >= own.members_since
+            && (1..=self.nodes.len() as u64).filter(|node| *node != left_out).all(has_them)
     }
 
     /// Notes that a node has an empty disk.
@@ -104,15 +119,29 @@ impl RaftJudge {
     }
 
     pub fn reported(&mut self, at: At, fact: Fact, sight: &mut Sight) {
-        if let (Err((check, property, found)), true) = (self.follow(at, fact, sight), sight.watch.checks) {
-            let evidence = Evidence { event: at.event, at_ns: at.ns, node: at.node, what: format!("node {} {fact}", at.node) };
-            sight.found_by(check, Some(Violation::new(property, format!("node {} {found}", at.node)).because([evidence])));
+        if let (Err((check, property, found)), true) =
+            (self.follow(at, fact, sight), sight.watch.checks)
+        {
+            let evidence = Evidence {
+                event: at.event,
+                at_ns: at.ns,
+                node: at.node,
+                what: format!("node {} {fact}", at.node),
+            };
+            sight.found_by(
+                check,
+                Some(
+                    Violation::new(property, format!("node {} {found}", at.node))
+                        .because([evidence]),
+                ),
+            );
         }
     }
 
     fn follow(&mut self, at @ At { node, .. }: At, fact: Fact, sight: &mut Sight) -> Outcome {
         let own = &mut self.nodes[position(node)];
-        if std::mem::replace(&mut own.has_recovered, true) == matches!(fact, Fact::Recovered { .. }) {
+        if std::mem::replace(&mut own.has_recovered, true) == matches!(fact, Fact::Recovered { .. })
+        {
             return Err((
                 "reports",
                 Property::Recoverability,
@@ -128,7 +157,18 @@ impl RaftJudge {
                 own.term = term;
                 let last_hash = self.take_log(node, last)?;
                 self.stored(node, last);
-                self.any.see(at, &Seen::Started { node, boot: 0, term, vote: None, last_index: last.index, last_hash }, sight);
+                self.any.see(
+                    at,
+                    &Seen::Started {
+                        node,
+                        boot: 0,
+                        term,
+                        vote: None,
+                        last_index: last.index,
+                        last_hash,
+                    },
+                    sight,
+                );
             }
             Fact::Role(role, term) => self.became(at, role, term, sight)?,
             Fact::Voted { term, candidate } => {
@@ -140,8 +180,18 @@ impl RaftJudge {
             Fact::Appended(entry @ Entry { index, term }) => {
                 let before = own.entry(index.saturating_sub(1));
                 self.truncate(at, before.index, sight);
-                let hash = mix(self.entries.get(&before).map_or(0, |written| written.hash), index, term, 0, 0);
-                self.entries.entry(entry).or_insert(Written { hash, before, stored: Nodes::default() });
+                let hash = mix(
+                    self.entries.get(&before).map_or(0, |written| written.hash),
+                    index,
+                    term,
+                    0,
+                    0,
+                );
+                self.entries.entry(entry).or_insert(Written {
+                    hash,
+                    before,
+                    stored: Nodes::default(),
+                });
                 self.nodes[position(node)].log.push(term);
                 self.any.see(at, &Seen::Append { node, index, term, hash }, sight);
                 sight.happened(Event::Append, node);
@@ -171,15 +221,27 @@ impl RaftJudge {
             Fact::Members(members) if members == own.members => {}
             Fact::Members(members) => {
                 (own.members, own.members_since) = (members, own.log.len() as u64);
-                let alone = members.voters.iter().filter(|voter| members.is_quorum(Nodes::default().with(*voter)));
+                let alone = members
+                    .voters
+                    .iter()
+                    .filter(|voter| members.is_quorum(Nodes::default().with(*voter)));
                 self.were_alone = alone.fold(self.were_alone, Nodes::with);
-                reached(if members.is_joint() { Mark::TwoSetsOfVoters } else { Mark::MembersChanged }, Event::MembersChanged);
+                reached(
+                    if members.is_joint() { Mark::TwoSetsOfVoters } else { Mark::MembersChanged },
+                    Event::MembersChanged,
+                );
             }
         }
         Ok(())
     }
 
-    fn became(&mut self, at @ At { node, .. }: At, kind: RoleKind, term: u64, sight: &mut Sight) -> Outcome {
+    fn became(
+        &mut self,
+        at @ At { node, .. }: At,
+        kind: RoleKind,
+        term: u64,
+        sight: &mut Sight,
+    ) -> Outcome {
         let own = &mut self.nodes[position(node)];
         if std::mem::replace(&mut own.term, term) < term {
             sight.happened(Event::TermAdopted, node);
@@ -190,12 +252,19 @@ impl RaftJudge {
         if role != Role::Leader {
             return Ok(());
         }
-        // A leader that takes up its term again after a restart may have other members by then. It is judged only once.
-        let votes = self.votes.insert((term, node), (1..8).fold(Nodes::default(), Nodes::with)).unwrap_or_default();
+        // A leader that takes up its term again after a restart may have other members by then. It
+        // is judged only once.
+        let votes = self
+            .votes
+            .insert((term, node), (1..8).fold(Nodes::default(), Nodes::with))
+            .unwrap_or_default();
         if own.members.is_quorum(votes) {
             return Ok(());
         }
-        let found = format!("leads term {term} with the votes of the nodes {votes}, expected a quorum of {}", own.members);
+        let found = format!(
+            "leads term {term} with the votes of the nodes {votes}, expected a quorum of {}",
+            own.members
+        );
         Err(("quorums", Property::ElectionSafety, found))
     }
 
@@ -208,11 +277,15 @@ impl RaftJudge {
             return Ok(());
         }
         self.commit = index;
-        let stored = self.entries.get(&own.entry(index)).map(|written| written.stored).unwrap_or_default();
+        let stored =
+            self.entries.get(&own.entry(index)).map(|written| written.stored).unwrap_or_default();
         if own.members.is_quorum(stored) {
             return Ok(());
         }
-        let found = format!("commits index {index}, which the nodes {stored} have stored, expected a quorum of {}", own.members);
+        let found = format!(
+            "commits index {index}, which the nodes {stored} have stored, expected a quorum of {}",
+            own.members
+        );
         Err(("quorums", Property::AcknowledgedDurable, found))
     }
 
@@ -236,7 +309,9 @@ impl RaftJudge {
     }
 
     fn stored(&mut self, node: u64, mut entry: Entry) {
-        while let Some(written) = self.entries.get_mut(&entry).filter(|written| !written.stored.has(node)) {
+        while let Some(written) =
+            self.entries.get_mut(&entry).filter(|written| !written.stored.has(node))
+        {
             (written.stored, entry) = (written.stored.with(node), written.before);
         }
     }
@@ -252,14 +327,24 @@ impl RaftJudge {
     }
 
     /// Gives a node the log that ends with an entry, and returns its hash.
-    fn take_log(&mut self, node: u64, last: Entry) -> Result<u64, (&'static str, Property, String)> {
-        let chain = std::iter::successors(Some(last), |entry| Some(self.entries.get(entry)?.before));
+    fn take_log(
+        &mut self,
+        node: u64,
+        last: Entry,
+    ) -> Result<u64, (&'static str, Property, String)> {
+        let chain =
+            std::iter::successors(Some(last), |entry| Some(self.entries.get(entry)?.before));
         let log = &mut self.nodes[position(node)].log;
         *log = chain.take_while(|entry| entry.index > 0).map(|entry| entry.term).collect();
         log.reverse();
-        let hash = self.entries.get(&last).map(|written| written.hash).or((last.index == 0).then_some(0));
+        let hash =
+            self.entries.get(&last).map(|written| written.hash).or((last.index == 0).then_some(0));
         hash.ok_or_else(|| {
-            ("reports", Property::LogMatching, format!("has a log up to {last}, which no node has reported as appended"))
+            (
+                "reports",
+                Property::LogMatching,
+                format!("has a log up to {last}, which no node has reported as appended"),
+            )
         })
     }
 }

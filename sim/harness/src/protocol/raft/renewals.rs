@@ -1,8 +1,10 @@
-//! The fault `Renew` in any Raft: an operator removes a node, empties its disk, and adds it again at once.
+//! The fault `Renew` in any Raft: an operator removes a node, empties its disk, and adds it again
+//! at once.
 //!
-//! The empty node starts as a first member does. So the operator waits until all other nodes have its removal on their disks, and
-//! it cannot win an election. For the same reason a node that has been the only voter keeps its disk. Not here: the power loss
-//! with which the fault begins (`run::faults`).
+//! The empty node starts as a first member does. So the operator waits until all other nodes have
+//! its removal on their disks, and it cannot win an election. For the same reason a node that has
+//! been the only voter keeps its disk. Not here: the power loss with which the fault begins
+//! (`run::faults`).
 
 use squall_raft::types::NodeId;
 
@@ -34,7 +36,11 @@ pub(crate) struct Renewal {
 
 pub(crate) fn begin(cx: &mut Context<'_, OwnProtocol>, node: u64, fault: u32) {
     if cx.judge.renewal.is_none_or(|earlier| !earlier.is_empty) {
-        let had_alarm = cx.judge.renewal.replace(Renewal { node, fault, is_empty: false, order_at_ns: 0 }).is_some();
+        let had_alarm = cx
+            .judge
+            .renewal
+            .replace(Renewal { node, fault, is_empty: false, order_at_ns: 0 })
+            .is_some();
         if !had_alarm {
             cx.wake(cx.now_ns(), ALARM, 0);
         }
@@ -53,12 +59,14 @@ pub(crate) fn proceed(protocol: &mut OwnProtocol, cx: &mut Context<'_, OwnProtoc
         if !job.is_empty && raft.were_alone.has(node) {
             return;
         }
-        if !job.is_empty && leader != node && !members.has(node) && raft.have_all_but(node, leader) {
+        if !job.is_empty && leader != node && !members.has(node) && raft.have_all_but(node, leader)
+        {
             empty(protocol, cx, NodeId(node));
             (job.is_empty, job.order_at_ns) = (true, 0);
         }
         if cx.now_ns() >= job.order_at_ns && (job.is_empty || members.has(node)) {
-            let (voters, without) = if job.is_empty { (vec![node], Vec::new()) } else { (Vec::new(), vec![node]) };
+            let (voters, without) =
+                if job.is_empty { (vec![node], Vec::new()) } else { (Vec::new(), vec![node]) };
             admin_requests::give(
                 protocol,
                 cx,

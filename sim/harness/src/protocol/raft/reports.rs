@@ -11,12 +11,13 @@ use crate::system::Gist;
 
 /// Tells the checks what a Raft node does, in the order in which it does it.
 ///
-/// The first entry of a log has the index 1. A role, a vote, a commit index and members may be reported again and again: only
-/// changes count.
+/// The first entry of a log has the index 1. A role, a vote, a commit index and members may be
+/// reported again and again: only changes count.
 pub struct Reports<'a>(pub(in crate::protocol) &'a mut Context);
 
 impl Reports<'_> {
-    /// The node has read its journal. This must be its first report. An empty log ends with the index 0.
+    /// The node has read its journal. This must be its first report. An empty log ends with the
+    /// index 0.
     pub fn recovered(&mut self, term: u64, last_index: u64, last_term: u64) {
         self.add(Fact::Recovered { term, last: Entry { index: last_index, term: last_term } });
     }
@@ -42,7 +43,8 @@ impl Reports<'_> {
         self.add(Fact::Truncated(last_index));
     }
 
-    /// The log, or a snapshot, is durable up to this entry. Report it before the engine hears of it.
+    /// The log, or a snapshot, is durable up to this entry. Report it before the engine hears of
+    /// it.
     pub fn stored(&mut self, index: u64, term: u64) {
         self.add(Fact::Stored(Entry { index, term }));
     }
@@ -52,7 +54,8 @@ impl Reports<'_> {
         self.add(Fact::Committed(index));
     }
 
-    /// The node has applied the entries up to this index, also those without a command. Equal states must have equal digests.
+    /// The node has applied the entries up to this index, also those without a command. Equal
+    /// states must have equal digests.
     pub fn applied(&mut self, index: u64, digest: u64) {
         self.add(Fact::Applied { index, digest });
     }
@@ -67,24 +70,33 @@ impl Reports<'_> {
         self.add(Fact::Purged(Entry { index, term }));
     }
 
-    /// The state machine has the state of a snapshot up to this entry, from a leader or from the journal.
+    /// The state machine has the state of a snapshot up to this entry, from a leader or from the
+    /// journal.
     pub fn restored(&mut self, index: u64, term: u64, digest: u64) {
         self.add(Fact::Restored { last: Entry { index, term }, digest });
     }
 
-    /// The node counts quorums by these ids. `outgoing` is the second set of voters during a joint change. At first all nodes vote.
+    /// The node counts quorums by these ids. `outgoing` is the second set of voters during a joint
+    /// change. At first all nodes vote.
     ///
     /// # Panics
     /// If there is no voter, an id is unknown, or a learner is a voter too.
     #[track_caller]
     pub fn members(&mut self, voters: &[u64], outgoing: &[u64], learners: &[u64]) {
-        let set = |ids: &[u64]| ids.iter().fold(Nodes::default(), |set, id| set.with(self.0.number(*id)));
-        let is_valid = !voters.is_empty() && learners.iter().all(|id| !voters.contains(id) && !outgoing.contains(id));
+        let set =
+            |ids: &[u64]| ids.iter().fold(Nodes::default(), |set, id| set.with(self.0.number(*id)));
+        let is_valid = !voters.is_empty()
+            && learners.iter().all(|id| !voters.contains(id) && !outgoing.contains(id));
         assert!(
             is_valid,
-            "found the voters {voters:?}, {outgoing:?} and the learners {learners:?}, expected voters that are no learners"
+            "found the voters {voters:?}, {outgoing:?} and the learners {learners:?}, expected \
+             voters that are no learners"
         );
-        self.add(Fact::Members(Members { voters: set(voters), outgoing: set(outgoing), learners: set(learners) }));
+        self.add(Fact::Members(Members {
+            voters: set(voters),
+            outgoing: set(outgoing),
+            learners: set(learners),
+        }));
     }
 
     fn add(&mut self, fact: Fact) {
@@ -145,11 +157,14 @@ impl Members {
     }
 
     pub fn is_quorum(self, nodes: Nodes) -> bool {
-        [self.voters, self.outgoing].iter().all(|set| set.0 == 0 || (set.0 & nodes.0).count_ones() * 2 > set.0.count_ones())
+        [self.voters, self.outgoing]
+            .iter()
+            .all(|set| set.0 == 0 || (set.0 & nodes.0).count_ones() * 2 > set.0.count_ones())
     }
 
     pub fn configuration(self) -> Configuration {
-        let [voters, outgoing, learners] = [self.voters, self.outgoing, self.learners].map(|set| set.iter().map(NodeId));
+        let [voters, outgoing, learners] =
+            [self.voters, self.outgoing, self.learners].map(|set| set.iter().map(NodeId));
         Configuration::from_parts(voters, outgoing, learners).expect("the report was checked")
     }
 }
@@ -181,11 +196,15 @@ impl Fact {
             Self::Committed(index) => Gist::Committed(index),
             Self::Purged(entry) => Gist::Purged(entry.index),
             Self::Stored(_) | Self::Applied { .. } => Gist::Routine,
-            Self::Voted { .. } | Self::SnapshotTaken(_) | Self::Restored { .. } | Self::Members(_) => Gist::Rare,
+            Self::Voted { .. }
+            | Self::SnapshotTaken(_)
+            | Self::Restored { .. }
+            | Self::Members(_) => Gist::Rare,
         }
     }
 
-    /// The facts that come with each entry, as numbers for the trace hash. They are too many to be formatted.
+    /// The facts that come with each entry, as numbers for the trace hash. They are too many to be
+    /// formatted.
     pub const fn numbers(self) -> Option<[u64; 3]> {
         match self {
             Self::Appended(Entry { index, term }) => Some([1, index, term]),
@@ -210,8 +229,12 @@ impl fmt::Display for Fact {
             Self::Applied { index, digest } => write!(f, "applies up to {index} ({digest:016x})"),
             Self::SnapshotTaken(index) => write!(f, "takes a snapshot up to {index}"),
             Self::Purged(entry) => write!(f, "purges its log up to {entry}"),
-            Self::Restored { last, digest } => write!(f, "restores a snapshot up to {last} ({digest:016x})"),
-            Self::Members(members) => write!(f, "has {members}, and the learners {}", members.learners),
+            Self::Restored { last, digest } => {
+                write!(f, "restores a snapshot up to {last} ({digest:016x})")
+            }
+            Self::Members(members) => {
+                write!(f, "has {members}, and the learners {}", members.learners)
+            }
         }
     }
 }

@@ -2,8 +2,9 @@
 
 /// Defines the kinds of faults, and one function for each column of the table.
 ///
-/// A new kind also needs its effect (`strike` in `run/faults`) and a row in the guide. If no arena supports the effect yet,
-/// it needs a `Capability`, too. The column `general` makes it a part of the general scenario.
+/// A new kind also needs its effect (`strike` in `run/faults`) and a row in the guide. If no arena
+/// supports the effect yet, it needs a `Capability`, too. The column `general` makes it a part of
+/// the general scenario.
 macro_rules! faults {
     ($(
         $(#[$doc:meta])*
@@ -34,7 +35,8 @@ macro_rules! faults {
             /// The forms that [`Self::Anything`] draws from. `Met` stands for its target.
             pub(crate) const GENERAL: &'static [&'static str] = &[$($($general,)*)*];
 
-            /// The stable name of its kind. Swarms switch off whole kinds, and summaries count by kind.
+            /// The stable name of its kind. Swarms switch off whole kinds, and summaries count by
+            /// kind.
             #[must_use]
             pub const fn kind(&self) -> &'static str {
                 match self { $($pattern => $is,)* }
@@ -58,7 +60,8 @@ macro_rules! faults {
                 match self { $($pattern => $atlas,)* }
             }
 
-            /// The capabilities that it uses, at least one. It takes effect if the arena has any of them.
+            /// The capabilities that it uses, at least one. It takes effect if the arena has any of
+            /// them.
             #[must_use]
             pub fn asks_for(&self) -> Vec<Capability> {
                 match self { $($pattern => Vec::from($capabilities),)* }

@@ -19,7 +19,8 @@ pub enum Cut {
         /// The number of nodes on the first side, including the target.
         size: Range<u64>,
     },
-    /// The links between different groups. A node in no group keeps all its links, so it is a bridge.
+    /// The links between different groups. A node in no group keeps all its links, so it is a
+    /// bridge.
     Groups(Vec<Vec<u64>>),
     /// Messages in one direction only.
     OneWay {

@@ -77,13 +77,36 @@ pub(crate) fn check(problems: &mut Problems, faults: &[Timed<'_>]) {
         let (path, kind) = (Path::new().field("faults").item(n).field("what"), fault.what.kind());
         if matches!(fault.what, What::Deploy { .. }) {
             problems.require(deploy == Some(n), &path, "a second Deploy", "one for the whole run");
-            let expected = "`when: At(\"0s\")` without `every` and `chance_ppm`; `stagger` delays the starts";
-            problems.require(fault.is_first, &path, "a Deploy that may come later, or not at all", expected);
+            let expected =
+                "`when: At(\"0s\")` without `every` and `chance_ppm`; `stagger` delays the starts";
+            problems.require(
+                fault.is_first,
+                &path,
+                "a Deploy that may come later, or not at all",
+                expected,
+            );
         }
-        let instead = if matches!(fault.what, What::Restart(_)) { "`Kill(..)` with `lasts`, or " } else { "" };
-        let expected = format!("{instead}also the fault (when: At(\"0s\"), what: Deploy()), which starts handles");
-        let is_deployed = deploy.is_some() || Vocabulary::installed().is_some_and(|own| own.has_programs);
-        problems.require(is_deployed, &path, format!("a fault of the kind {kind} among bare nodes"), expected);
-        problems.require(!fault.is_permanent, &path, format!("a permanent fault of the kind {kind}"), "one that ends");
+        let instead = if matches!(fault.what, What::Restart(_)) {
+            "`Kill(..)` with `lasts`, or "
+        } else {
+            ""
+        };
+        let expected = format!(
+            "{instead}also the fault (when: At(\"0s\"), what: Deploy()), which starts handles"
+        );
+        let is_deployed =
+            deploy.is_some() || Vocabulary::installed().is_some_and(|own| own.has_programs);
+        problems.require(
+            is_deployed,
+            &path,
+            format!("a fault of the kind {kind} among bare nodes"),
+            expected,
+        );
+        problems.require(
+            !fault.is_permanent,
+            &path,
+            format!("a permanent fault of the kind {kind}"),
+            "one that ends",
+        );
     }
 }

@@ -5,7 +5,8 @@ use crate::scenario::range::{Bound, Range};
 
 /// Visits the fields of a fault, to check them, to draw them, or to replace targets.
 ///
-/// A field without a name is the only one of its fault. A visitor skips the fields for which it has no function.
+/// A field without a name is the only one of its fault. A visitor skips the fields for which it has
+/// no function.
 #[expect(unused_variables, reason = "the names of the arguments describe them")]
 #[doc(hidden)]
 pub trait Fields {

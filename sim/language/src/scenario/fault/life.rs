@@ -1,5 +1,5 @@
-//! The second part of the table of faults: those that `Anything` never draws. Not here: the rules of a deployment
-//! ([`super::deployment`]).
+//! The second part of the table of faults: those that `Anything` never draws. Not here: the rules
+//! of a deployment ([`super::deployment`]).
 
 /// Makes the table from the given rows and these.
 macro_rules! faults_with_life { ($($rows:tt)*) => { columns::faults! {
@@ -20,7 +20,8 @@ macro_rules! faults_with_life { ($($rows:tt)*) => { columns::faults! {
         /// The time within which the machines start.
         #[serde(default, skip_serializing_if = "is_default")]
         stagger: Range<Nanos>,
-        /// The time at which the operator corrects settings that must bootstrap nothing, such as lists that differ.
+        /// The time at which the operator corrects settings that must bootstrap nothing, such as
+        /// lists that differ.
         #[serde(default, skip_serializing_if = "is_default")]
         wrong_until: Range<Nanos>,
         /// The longest time until names lead to a new address.
@@ -65,7 +66,8 @@ macro_rules! faults_with_life { ($($rows:tt)*) => { columns::faults! {
     } = ["deploy"] in Operator {
         Self::Deploy {
             spare, learners, join, stagger, wrong_until, late_names, join_within, snapshot_interval,
-            all_interfaces, fixed_id, found_once, keep_running, log_store, snapshot_store, counts_voters, surge, hasty, stale,
+            all_interfaces, fixed_id, found_once, keep_running, log_store, snapshot_store,
+            counts_voters, surge, hasty, stale,
         } => {
             kind: "deploy",
             is_instant: true,
@@ -117,7 +119,8 @@ macro_rules! faults_with_life { ($($rows:tt)*) => { columns::faults! {
         }
     }
 
-    /// An operator replaces machines, one by one. Each new one has an empty folder and another address.
+    /// An operator replaces machines, one by one. Each new one has an empty folder and another
+    /// address.
     #[non_exhaustive]
     Replace {
         /// The old machines.
@@ -173,7 +176,8 @@ macro_rules! faults_with_life { ($($rows:tt)*) => { columns::faults! {
         }
     }
 
-    /// An operator restarts members with the new version of the state machine, one by one. They begin with the old one.
+    /// An operator restarts members with the new version of the state machine, one by one. They
+    /// begin with the old one.
     Upgrade(Target) = ["upgrade"] in Operator {
         Self::Upgrade(who) => {
             kind: "upgrade",
@@ -197,7 +201,8 @@ macro_rules! faults_with_life { ($($rows:tt)*) => { columns::faults! {
         }
     }
 
-    /// An operator takes a backup, stops all machines, and restores it on the target. More than one target is an operator error.
+    /// An operator takes a backup, stops all machines, and restores it on the target. More than one
+    /// target is an operator error.
     Restore(Target) = ["restore"] in Operator {
         Self::Restore(who) => {
             kind: "restore",
@@ -209,7 +214,8 @@ macro_rules! faults_with_life { ($($rows:tt)*) => { columns::faults! {
         }
     }
 
-    /// All machines but the target are lost. An operator revives its folder, and lets new machines join.
+    /// All machines but the target are lost. An operator revives its folder, and lets new machines
+    /// join.
     Revive(Target) = ["revive"] in Operator {
         Self::Revive(who) => {
             kind: "revive",
@@ -221,7 +227,8 @@ macro_rules! faults_with_life { ($($rows:tt)*) => { columns::faults! {
         }
     }
 
-    /// The machine restarts without its volume, so its folder is empty. At the end the volume is back.
+    /// The machine restarts without its volume, so its folder is empty. At the end the volume is
+    /// back.
     Unmount(Target) = ["unmount"] in Operator {
         Self::Unmount(who) => {
             kind: "unmount",
@@ -275,7 +282,8 @@ macro_rules! faults_with_life { ($($rows:tt)*) => { columns::faults! {
         }
     }
 
-    /// The bundled store's databases take light snapshots, during the whole run. It is a fault because `Engine` cannot grow.
+    /// The bundled store's databases take light snapshots, during the whole run. It is a fault
+    /// because `Engine` cannot grow.
     #[non_exhaustive]
     LightSnapshots {} = ["light_snapshots"] in Process {
         Self::LightSnapshots {} => {

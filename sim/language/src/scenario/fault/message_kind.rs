@@ -19,7 +19,8 @@ const PACKET_KINDS: [&str; 6] = ["connect", "accept", "data", "close", "retransm
 pub struct MessageKind(&'static str);
 
 impl MessageKind {
-    /// Every kind, in the order of the engine's table. The test target of a protocol that lists its own kinds has those instead.
+    /// Every kind, in the order of the engine's table. The test target of a protocol that lists its
+    /// own kinds has those instead.
     pub fn all() -> impl ExactSizeIterator<Item = Self> {
         Vocabulary::with_kinds().map_or(Body::KINDS, |own| own.kinds).iter().map(|name| Self(name))
     }
@@ -71,13 +72,16 @@ impl Visitor<'_> for MessageKindVisitor {
     }
 
     fn visit_str<E: de::Error>(self, name: &str) -> Result<MessageKind, E> {
-        MessageKind::from_name(name).ok_or_else(|| E::invalid_value(Unexpected::Str(name), &&*expected_kind(name)))
+        MessageKind::from_name(name)
+            .ok_or_else(|| E::invalid_value(Unexpected::Str(name), &&*expected_kind(name)))
     }
 }
 
 /// Checks that faults of single messages name known kinds. A protocol that lists none may have any.
 #[doc(hidden)]
-pub fn check_kinds<'a>(faults: impl Iterator<Item = &'a super::What>) -> Result<(), crate::scenario::Invalid> {
+pub fn check_kinds<'a>(
+    faults: impl Iterator<Item = &'a super::What>,
+) -> Result<(), crate::scenario::Invalid> {
     let faults = Vec::from_iter(faults);
     let has_packets = faults.iter().any(|what| what.is_of_deployment());
     for (n, what) in faults.into_iter().enumerate() {
@@ -85,8 +89,13 @@ pub fn check_kinds<'a>(faults: impl Iterator<Item = &'a super::What>) -> Result<
             && !(has_packets && PACKET_KINDS.contains(&kind.as_str()))
             && MessageKind::from_name(kind).is_none()
         {
-            let path = crate::scenario::Path::new().field("faults").item(n).field("what").field("kind");
-            return Err(crate::scenario::Invalid { path, found: format!("{kind:?}"), expected: expected_kind(kind) });
+            let path =
+                crate::scenario::Path::new().field("faults").item(n).field("what").field("kind");
+            return Err(crate::scenario::Invalid {
+                path,
+                found: format!("{kind:?}"),
+                expected: expected_kind(kind),
+            });
         }
     }
     Ok(())
@@ -95,5 +104,9 @@ pub fn check_kinds<'a>(faults: impl Iterator<Item = &'a super::What>) -> Result<
 pub(crate) fn expected_kind(found: &str) -> String {
     let is_unlisted = Vocabulary::installed().is_some_and(|own| own.kinds.is_empty());
     let own = if is_unlisted { ", or one that the protocol lists in `KINDS`" } else { "" };
-    format!("a kind of message: {}{own}{}", names(), suggest(found, MessageKind::all().map(MessageKind::name)))
+    format!(
+        "a kind of message: {}{own}{}",
+        names(),
+        suggest(found, MessageKind::all().map(MessageKind::name))
+    )
 }

@@ -45,7 +45,8 @@ pub enum Family {
     Network,
     /// The speed of a disk.
     DiskSpeed,
-    /// The content and the operations of a disk. The disk itself reports the outcome of such a fault.
+    /// The content and the operations of a disk. The disk itself reports the outcome of such a
+    /// fault.
     Storage,
     /// Clocks.
     Clock,
@@ -213,7 +214,8 @@ life::faults_with_life! {
             },
             general: [
                 r#"Link(from: Others, to: Met, latency: ("10ms", "200ms"))"#,
-                "Link(from: All, to: All, loss_ppm: (0, 300_000), duplicate_ppm: (0, 300_000), reorder_ppm: (0, 300_000))",
+                "Link(from: All, to: All, loss_ppm: (0, 300_000), duplicate_ppm: (0, 300_000), \
+                 reorder_ppm: (0, 300_000))",
             ],
             fields(v): {
                 v.ends(from, to);
@@ -221,13 +223,21 @@ life::faults_with_life! {
                     v.spread("latency", latency, (Nanos(0), LATENCY_MAX));
                 }
                 let mut changes = latency.is_some();
-                for (name, rate) in [("loss_ppm", loss_ppm), ("duplicate_ppm", duplicate_ppm), ("reorder_ppm", reorder_ppm)] {
+                for (name, rate) in [
+                    ("loss_ppm", loss_ppm),
+                    ("duplicate_ppm", duplicate_ppm),
+                    ("reorder_ppm", reorder_ppm)
+                ] {
                     if let Some(rate) = rate {
                         v.value(name, rate, (0, MILLION));
                         changes = true;
                     }
                 }
-                v.rule(changes, "weather that changes nothing", "a latency or a rate, such as loss_ppm: 100_000");
+                v.rule(
+                    changes,
+                    "weather that changes nothing",
+                    "a latency or a rate, such as loss_ppm: 100_000"
+                );
             },
         }
     }
@@ -267,7 +277,11 @@ life::faults_with_life! {
                 if let Some(loss_ppm) = loss_ppm {
                     v.value("loss_ppm", loss_ppm, (0, MILLION));
                 }
-                v.rule(changes, "weather that changes nothing", "a latency or a rate, such as loss_ppm: 900_000");
+                v.rule(
+                    changes,
+                    "weather that changes nothing",
+                    "a latency or a rate, such as loss_ppm: 900_000"
+                );
             },
         }
     }
@@ -297,7 +311,8 @@ life::faults_with_life! {
         }
     }
 
-    /// Bytes of messages are changed on the way. The receiver notices it, and closes the connection.
+    /// Bytes of messages are changed on the way. The receiver notices it, and closes the
+    /// connection.
     Garble {
         /// The senders.
         from: Target,
@@ -319,7 +334,8 @@ life::faults_with_life! {
         }
     }
 
-    /// The connections between the two ends are reset, once. Messages in flight are lost in both directions.
+    /// The connections between the two ends are reset, once. Messages in flight are lost in both
+    /// directions.
     Reset {
         /// One end.
         from: Target,
@@ -368,8 +384,8 @@ life::faults_with_life! {
         }
     }
 
-    /// Disk operations fail. A part of a failed write may be in the page cache. A failed sync marks unwritten data clean, so
-    /// that no later sync makes it durable.
+    /// Disk operations fail. A part of a failed write may be in the page cache. A failed sync marks
+    /// unwritten data clean, so that no later sync makes it durable.
     DiskErrors {
         /// The owner of the disk.
         who: Target,
@@ -477,7 +493,10 @@ life::faults_with_life! {
             is_instant: true,
             is_in_atlas: true,
             asks_for: [Capability::RotAt],
-            general: ["RotAt(who: Met, bits: (1, 4), segment: (1, 2))", "RotAt(who: Met, bits: 1, entry: (1, 300))"],
+            general: [
+                "RotAt(who: Met, bits: (1, 4), segment: (1, 2))",
+                "RotAt(who: Met, bits: 1, entry: (1, 300))"
+            ],
             fields(v): {
                 v.target(Some("who"), who);
                 v.value("bits", bits, (1, 1_000));
@@ -487,7 +506,11 @@ life::faults_with_life! {
                         v.value(name, place, (1, 1_000_000));
                     }
                 }
-                v.rule(is_one, "no single place", "either a segment or an entry, such as entry: (5, 50)");
+                v.rule(
+                    is_one,
+                    "no single place",
+                    "either a segment or an entry, such as entry: (5, 50)"
+                );
             },
         }
     }
@@ -514,12 +537,17 @@ life::faults_with_life! {
                 let some = reads.high > 0 || writes.high > 0;
                 v.value("reads", reads, (0, 1_000));
                 v.value("writes", writes, (0, 1_000));
-                v.rule(some, "operations of which none goes astray", "reads or writes, such as writes: 1");
+                v.rule(
+                    some,
+                    "operations of which none goes astray",
+                    "reads or writes, such as writes: 1"
+                );
             },
         }
     }
 
-    /// The machine loses power and all its files. At the end it is restarted, and the node must notice the loss.
+    /// The machine loses power and all its files. At the end it is restarted, and the node must
+    /// notice the loss.
     WipeDisk(Target) = ["wipe_disk"] in Storage {
         Self::WipeDisk(who) => {
             kind: "wipe_disk",
@@ -531,8 +559,8 @@ life::faults_with_life! {
         }
     }
 
-    /// The machine loses power and all its files, and gets a new disk. Its operator gives it a new incarnation, and starts it again
-    /// when the others know.
+    /// The machine loses power and all its files, and gets a new disk. Its operator gives it a new
+    /// incarnation, and starts it again when the others know.
     Renew(Target) = ["renew"] in Storage {
         Self::Renew(who) => {
             kind: "renew",
@@ -596,7 +624,8 @@ life::faults_with_life! {
         }
     }
 
-    /// An operator asks the leader to transfer leadership to the node, once. If the node leads, any other member may take over.
+    /// An operator asks the leader to transfer leadership to the node, once. If the node leads, any
+    /// other member may take over.
     HandOver(Target) = ["hand_over"] in Operator {
         Self::HandOver(to) => {
             kind: "hand_over",
@@ -608,7 +637,8 @@ life::faults_with_life! {
         }
     }
 
-    /// An operator changes the place of nodes, once: each one gets a vote, only the log, or neither. Half of several nodes stay.
+    /// An operator changes the place of nodes, once: each one gets a vote, only the log, or
+    /// neither. Half of several nodes stay.
     Members(Target) = ["members"] in Operator {
         Self::Members(who) => {
             kind: "members",
@@ -620,7 +650,8 @@ life::faults_with_life! {
         }
     }
 
-    /// An operator gives nodes a certain place, once. `All` means all nodes that the other fields do not name.
+    /// An operator gives nodes a certain place, once. `All` means all nodes that the other fields
+    /// do not name.
     Change {
         /// It gets a vote.
         #[serde(default, skip_serializing_if = "Option::is_none", with = "given")]
@@ -645,7 +676,8 @@ life::faults_with_life! {
                 "Change(voter: [Met, Any], without: All)",
             ],
             fields(v): {
-                let all = [&*voter, &*learner, &*without].into_iter().filter(|who| **who == Some(Target::All)).count();
+                let all = [&*voter, &*learner, &*without]
+                    .into_iter().filter(|who| **who == Some(Target::All)).count();
                 v.rule(all <= 1, "All in two places", "one place for each node");
                 let changes = voter.is_some() || learner.is_some() || without.is_some();
                 for (name, who) in [("voter", voter), ("learner", learner), ("without", without)] {
@@ -653,7 +685,9 @@ life::faults_with_life! {
                         v.target(Some(name), who);
                     }
                 }
-                v.rule(changes, "a change of nothing", "a node and its place, such as voter: Node(4)");
+                v.rule(
+                    changes, "a change of nothing", "a node and its place, such as voter: Node(4)"
+                );
             },
         }
     }
@@ -682,7 +716,8 @@ life::faults_with_life! {
         }
     }
 
-    /// An operator sends an admin request to a certain node, once. Without this, each node that leads gets it.
+    /// An operator sends an admin request to a certain node, once. Without this, each node that
+    /// leads gets it.
     Ask {
         /// The node that gets the admin request.
         who: Target,
@@ -702,7 +737,8 @@ life::faults_with_life! {
         }
     }
 
-    /// The machine loses power, and its drive the last batch of the log, though a sync had promised it.
+    /// The machine loses power, and its drive the last batch of the log, though a sync had promised
+    /// it.
     LoseTail(Target) = ["lose_tail"] in Storage {
         Self::LoseTail(who) => {
             kind: "lose_tail",
@@ -734,7 +770,8 @@ life::faults_with_life! {
         }
     }
 
-    /// The machine is switched off. At the end it starts as the same member, with an empty folder and `initialize`.
+    /// The machine is switched off. At the end it starts as the same member, with an empty folder
+    /// and `initialize`.
     Reinitialize(Target) = ["reinitialize"] in Storage {
         Self::Reinitialize(who) => {
             kind: "reinitialize",
@@ -746,7 +783,8 @@ life::faults_with_life! {
         }
     }
 
-    /// A clone runs in the place of the machine. At the end the original is back, with the folder that it had.
+    /// A clone runs in the place of the machine. At the end the original is back, with the folder
+    /// that it had.
     CloneMachine {
         /// The original.
         who: Target,
@@ -779,7 +817,9 @@ life::faults_with_life! {
             is_instant: false,
             is_in_atlas: true,
             asks_for: [Capability::Slip],
-            general: ["FirstMembers(who: Met, voters: [Met, Any])", "FirstMembers(who: Met, voters: Met)"],
+            general: [
+                "FirstMembers(who: Met, voters: [Met, Any])", "FirstMembers(who: Met, voters: Met)"
+            ],
             fields(v): {
                 v.target(Some("who"), who);
                 v.target(Some("voters"), voters);
@@ -821,7 +861,8 @@ life::faults_with_life! {
         }
     }
 
-    /// Clients leave at the end of the safety phase. The healed cluster must bring its replicas up to date without a new entry.
+    /// Clients leave at the end of the safety phase. The healed cluster must bring its replicas up
+    /// to date without a new entry.
     QuietHealing(Quiet) = ["quiet_healing"] in Process {
         Self::QuietHealing(quiet) => {
             kind: "quiet_healing",

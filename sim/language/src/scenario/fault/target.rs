@@ -4,7 +4,8 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The nodes that a fault hits. It is resolved when the fault begins. If several nodes match, one of them is drawn.
+/// The nodes that a fault hits. It is resolved when the fault begins. If several nodes match, one
+/// of them is drawn.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Target {
@@ -30,14 +31,17 @@ pub enum Target {
     As(String, Box<Target>),
     /// The node that got this name last.
     Same(String),
-    /// One node after the other, in the order of their numbers: each occurrence of the fault hits the next one.
+    /// One node after the other, in the order of their numbers: each occurrence of the fault hits
+    /// the next one.
     InTurn,
-    /// One node for each of these targets, and no node twice. A scenario file may have the list alone: `[Node(4), Node(5)]`.
+    /// One node for each of these targets, and no node twice. A scenario file may have the list
+    /// alone: `[Node(4), Node(5)]`.
     Each(Vec<Target>),
-    /// A node that is up, and without which the healthy nodes still form a quorum; only with the triggers `At` and `Between`.
+    /// A node that is up, and without which the healthy nodes still form a quorum; only with the
+    /// triggers `At` and `Between`.
     Spare,
-    /// A node that the inner target matches, with this kind of message or this mark; only for the events `Sent`, `Received` and
-    /// `Mark`.
+    /// A node that the inner target matches, with this kind of message or this mark; only for the
+    /// events `Sent`, `Received` and `Mark`.
     With(String, Box<Target>),
 }
 

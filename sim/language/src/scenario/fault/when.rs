@@ -6,7 +6,8 @@ use super::Target;
 use crate::scenario::nanos::Nanos;
 use crate::scenario::range::{Range, given};
 
-/// Defines the events. The number of a row says how common the event is: [`Event::Anything`] waits up to so many times longer.
+/// Defines the events. The number of a row says how common the event is: [`Event::Anything`] waits
+/// up to so many times longer.
 macro_rules! events {
     ($($(#[$doc:meta])* $name:ident: $common:literal,)+) => {
         /// An event that a trigger counts.
@@ -113,7 +114,8 @@ pub enum When {
         #[serde(default = "one")]
         times: u64,
     },
-    /// Right before a disk operation completes. The fault takes effect before the process receives the result.
+    /// Right before a disk operation completes. The fault takes effect before the process receives
+    /// the result.
     DiskOp {
         /// The owners of the disk, by their role at that moment.
         #[serde(default = "anyone")]
@@ -123,7 +125,8 @@ pub enum When {
         /// Operations before this time of the safety phase do not trigger the fault.
         #[serde(default)]
         after: Nanos,
-        /// True if the operation is still executed when the fault ends the process; drawn if absent.
+        /// True if the operation is still executed when the fault ends the process; drawn if
+        /// absent.
         #[serde(default, skip_serializing_if = "Option::is_none", with = "given")]
         executed: Option<bool>,
         /// The number of times that the fault begins. Each time draws its own `nth`.

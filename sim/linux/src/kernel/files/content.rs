@@ -46,11 +46,16 @@ impl Kernel {
             Node::MadeUp(bytes) if len > 0 => bytes.slice(offset as usize..(offset + len) as usize),
             Node::Real(real) => {
                 let mut bytes = vec![0; len as usize];
-                real.file.as_ref().and_then(|file| file.read_exact_at(&mut bytes, offset).ok()).ok_or(Errno::EIO)?;
+                real.file
+                    .as_ref()
+                    .and_then(|file| file.read_exact_at(&mut bytes, offset).ok())
+                    .ok_or(Errno::EIO)?;
                 bytes.into()
             }
             Node::Inode(inode) if len > 0 => {
-                match self.disk(|kernel| Ok(vec![DiskOp::Read { file: kernel.file(*inode), offset, len }]))? {
+                match self.disk(|kernel| {
+                    Ok(vec![DiskOp::Read { file: kernel.file(*inode), offset, len }])
+                })? {
                     DiskReply::Bytes(bytes) => bytes,
                     _ => Bytes::new(),
                 }
@@ -72,12 +77,15 @@ impl Kernel {
     pub(in crate::kernel) fn write_file(&mut self, descriptor: u64, transfer: &Transfer) -> Answer {
         let (inode, len) = match self.node_of(descriptor)? {
             Node::Terminal(stream) => return self.print(stream, transfer),
-            Node::Inode(inode) if transfer.len() > 0 => (inode, transfer.len() >> self.call.halvings),
+            Node::Inode(inode) if transfer.len() > 0 => {
+                (inode, transfer.len() >> self.call.halvings)
+            }
             _ => return Ok(transfer.len()),
         };
         let (object, end) = (self.table.get(descriptor)?, self.files.inodes[inode].len);
         let flags = object.flags | transfer.file_flags;
-        let offset = if flags & O_APPEND == 0 { transfer.offset.unwrap_or(object.position) } else { end };
+        let offset =
+            if flags & O_APPEND == 0 { transfer.offset.unwrap_or(object.position) } else { end };
         transfer.suits(flags, offset)?;
         self.check_length(offset + len)?;
         let written = self.disk(|kernel| {
@@ -102,19 +110,28 @@ impl Kernel {
     }
 
     fn check_length(&self, len: u64) -> Answer<()> {
-        if len > FILE_BYTES_MAX { self.unsupported("for a file of more than 1 GiB") } else { Ok(()) }
+        if len > FILE_BYTES_MAX {
+            self.unsupported("for a file of more than 1 GiB")
+        } else {
+            Ok(())
+        }
     }
 
     pub(in crate::kernel) fn seek(&mut self, descriptor: u64, offset: i64, whence: i32) -> Answer {
         let object = self.table.get(descriptor)?;
-        require(matches!(&object.kind, Kind::File(node) if !matches!(node, Node::Terminal(_))), Errno::ESPIPE)?;
+        require(
+            matches!(&object.kind, Kind::File(node) if !matches!(node, Node::Terminal(_))),
+            Errno::ESPIPE,
+        )?;
         let (position, node) = (object.position, self.node_of(descriptor)?);
         // Another thread's read or write may be about to move the position.
         if matches!(node, Node::Inode(_)) && self.files.turn.is_some() {
             return Err(super::WAIT);
         }
         let new = match whence {
-            SEEK_DATA | SEEK_HOLE if offset as u64 >= self.len_of(&node) => return fail(Errno::ENXIO),
+            SEEK_DATA | SEEK_HOLE if offset as u64 >= self.len_of(&node) => {
+                return fail(Errno::ENXIO);
+            }
             SEEK_SET | SEEK_DATA => Some(offset),
             SEEK_CUR => offset.checked_add_unsigned(position),
             SEEK_END => offset.checked_add_unsigned(self.len_of(&node)),
@@ -128,15 +145,25 @@ impl Kernel {
 
     pub(in crate::kernel) fn sync(&mut self, descriptor: u64) -> Answer {
         let Node::Inode(inode) = self.node_of(descriptor)? else { return fail(Errno::EINVAL) };
-        let file =
-            self.files.inodes[inode].key.as_ref().map_or_else(|| self.file(inode), |key| format!("{key}/.").as_str().into());
+        let file = self.files.inodes[inode]
+            .key
+            .as_ref()
+            .map_or_else(|| self.file(inode), |key| format!("{key}/.").as_str().into());
         self.disk(|_| Ok(vec![DiskOp::Sync { file }])).map(|_| 0)
     }
 
     pub(in crate::kernel) fn sync_all(&mut self) -> Answer {
         let syncs = |kernel: &Self| {
-            let files = kernel.files.inodes.iter().filter(|inode| inode.key.is_none()).filter_map(|inode| inode.names.first());
-            Ok(files.map(|file| DiskOp::Sync { file: file.clone() }).chain([DiskOp::SyncDir]).collect())
+            let files = kernel
+                .files
+                .inodes
+                .iter()
+                .filter(|inode| inode.key.is_none())
+                .filter_map(|inode| inode.names.first());
+            Ok(files
+                .map(|file| DiskOp::Sync { file: file.clone() })
+                .chain([DiskOp::SyncDir])
+                .collect())
         };
         self.disk(syncs).map(|_| 0)
     }
@@ -156,8 +183,16 @@ impl Kernel {
         self.update_mappings(inode, len, &|| Ok(vec![0; lost as usize])).map(|()| 0)
     }
 
-    pub(in crate::kernel) fn allocate(&mut self, descriptor: u64, mode: u64, offset: i64, len: i64) -> Answer {
-        let Node::Inode(inode) = self.writable(descriptor, Errno::EBADF)? else { return fail(Errno::ENODEV) };
+    pub(in crate::kernel) fn allocate(
+        &mut self,
+        descriptor: u64,
+        mode: u64,
+        offset: i64,
+        len: i64,
+    ) -> Answer {
+        let Node::Inode(inode) = self.writable(descriptor, Errno::EBADF)? else {
+            return fail(Errno::ENODEV);
+        };
         require(offset >= 0 && len > 0, Errno::EINVAL)?;
         // Many file systems have no other mode.
         require(mode as i32 & !FALLOC_FL_KEEP_SIZE == 0, Errno::EOPNOTSUPP)?;

@@ -15,8 +15,16 @@ use crate::tracer::words;
 const LARGE_FILE: i32 = 0o100_000;
 
 /// The flags that an open file keeps.
-const KEPT: i32 =
-    O_ACCMODE | O_APPEND | O_NONBLOCK | O_SYNC | O_DIRECT | O_NOATIME | O_CLOEXEC | O_DIRECTORY | O_NOFOLLOW | O_PATH;
+const KEPT: i32 = O_ACCMODE
+    | O_APPEND
+    | O_NONBLOCK
+    | O_SYNC
+    | O_DIRECT
+    | O_NOATIME
+    | O_CLOEXEC
+    | O_DIRECTORY
+    | O_NOFOLLOW
+    | O_PATH;
 
 /// A folder and a name in it.
 type Slot = (usize, String);
@@ -24,7 +32,8 @@ type Slot = (usize, String);
 impl Kernel {
     /// The name on the disk of an entry. `key` is that of a folder.
     fn disk_name(&self, (folder, name): &Slot, key: Option<&str>) -> FileName {
-        Entry { parent: self.files.inodes[*folder].key.as_deref().unwrap_or_default(), name, key }.file_name()
+        Entry { parent: self.files.inodes[*folder].key.as_deref().unwrap_or_default(), name, key }
+            .file_name()
     }
 
     fn name_for(&self, slot: &Slot, inode: usize) -> FileName {
@@ -50,18 +59,24 @@ impl Kernel {
 
     /// The operation that gives a handle to a file.
     fn hold(&self, inode: usize) -> DiskOp {
-        DiskOp::Rename { from: self.files.inodes[inode].names[0].clone(), to: self.handle_of(inode) }
+        DiskOp::Rename {
+            from: self.files.inodes[inode].names[0].clone(),
+            to: self.handle_of(inode),
+        }
     }
 
     /// Carries out operations by which an inode loses an entry. A file that is open stays.
     fn displace(&mut self, slot: &Slot, inode: usize, operations: Vec<DiskOp>) -> Answer<()> {
         if self.files.turn.is_none() {
             let its = &self.files.inodes[inode];
-            self.call.done = (its.key.is_none() && its.names.len() == 1 && self.is_open(inode)).into();
+            self.call.done =
+                (its.key.is_none() && its.names.len() == 1 && self.is_open(inode)).into();
             self.files.leaving = Some(inode);
         }
         let is_held = self.call.done == 1;
-        self.disk(|kernel| Ok(is_held.then(|| kernel.hold(inode)).into_iter().chain(operations).collect()))?;
+        self.disk(|kernel| {
+            Ok(is_held.then(|| kernel.hold(inode)).into_iter().chain(operations).collect())
+        })?;
         self.detach(slot, inode);
         if is_held {
             self.files.inodes[inode].names = vec![self.handle_of(inode)];
@@ -71,17 +86,30 @@ impl Kernel {
     }
 
     fn create(&mut self, slot: Slot, key: Option<String>, mode: u64) -> Answer<usize> {
-        self.disk(|kernel| Ok(vec![DiskOp::Create { file: kernel.disk_name(&slot, key.as_deref()) }]))?;
+        self.disk(|kernel| {
+            Ok(vec![DiskOp::Create { file: kernel.disk_name(&slot, key.as_deref()) }])
+        })?;
         let inode = self.files.inodes.len();
         self.files.keys.extend(key.clone().map(|key| (key, inode)));
-        self.files.inodes.push(Inode { key, mode: Some(mode & 0o7777 & !self.files.umask), ..Inode::default() });
+        self.files.inodes.push(Inode {
+            key,
+            mode: Some(mode & 0o7777 & !self.files.umask),
+            ..Inode::default()
+        });
         self.touch(inode);
         self.attach(slot, inode);
         Ok(inode)
     }
 
-    pub(in crate::kernel) fn open(&mut self, from: u64, path_at: u64, flags: u64, mode: u64) -> Answer {
-        let flags = self.flags(flags, KEPT | O_CREAT | O_EXCL | O_TRUNC | O_NOCTTY | O_TMPFILE | LARGE_FILE)?;
+    pub(in crate::kernel) fn open(
+        &mut self,
+        from: u64,
+        path_at: u64,
+        flags: u64,
+        mode: u64,
+    ) -> Answer {
+        let flags = self
+            .flags(flags, KEPT | O_CREAT | O_EXCL | O_TRUNC | O_NOCTTY | O_TMPFILE | LARGE_FILE)?;
         // Many file systems lack it, so libraries have another way.
         require(flags & O_TMPFILE != O_TMPFILE, Errno::EOPNOTSUPP)?;
         self.free_descriptor(0)?;
@@ -94,12 +122,22 @@ impl Kernel {
             }
             None if path.ends_with('/') => return fail(Errno::EISDIR),
             None => Node::Inode(self.create(entry?, None, mode)?),
-            Some(_) if flags & (O_CREAT | O_EXCL) == O_CREAT | O_EXCL => return fail(Errno::EEXIST),
-            Some(node) if self.is_folder(&node) => require(flags & (O_ACCMODE | O_CREAT) == 0, Errno::EISDIR).map(|()| node)?,
+            Some(_) if flags & (O_CREAT | O_EXCL) == O_CREAT | O_EXCL => {
+                return fail(Errno::EEXIST);
+            }
+            Some(node) if self.is_folder(&node) => {
+                require(flags & (O_ACCMODE | O_CREAT) == 0, Errno::EISDIR).map(|()| node)?
+            }
             Some(_) if flags & O_DIRECTORY != 0 => return fail(Errno::ENOTDIR),
-            Some(Node::Real(_) | Node::MadeUp(_)) if flags & O_ACCMODE != 0 => return fail(Errno::EROFS),
-            Some(Node::Inode(inode)) if self.files.leaving == Some(inode) => return Err(super::WAIT),
-            Some(node @ Node::Inode(_)) if flags & O_TRUNC != 0 => self.truncate(&node, 0).map(|_| node)?,
+            Some(Node::Real(_) | Node::MadeUp(_)) if flags & O_ACCMODE != 0 => {
+                return fail(Errno::EROFS);
+            }
+            Some(Node::Inode(inode)) if self.files.leaving == Some(inode) => {
+                return Err(super::WAIT);
+            }
+            Some(node @ Node::Inode(_)) if flags & O_TRUNC != 0 => {
+                self.truncate(&node, 0).map(|_| node)?
+            }
             Some(node) => node,
         };
         self.install(Kind::File(node), flags & KEPT | LARGE_FILE)
@@ -118,36 +156,53 @@ impl Kernel {
     /// An entry on the disk, and its inode.
     fn entry(&mut self, from: u64, path_at: u64) -> Answer<(Slot, usize)> {
         let place = self.place(from, path_at)?;
-        if let Node::Inode(inode) = place.node.ok_or(Errno::ENOENT)? { Ok((place.entry?, inode)) } else { fail(Errno::EROFS) }
+        if let Node::Inode(inode) = place.node.ok_or(Errno::ENOENT)? {
+            Ok((place.entry?, inode))
+        } else {
+            fail(Errno::EROFS)
+        }
     }
 
     /// Checks that an inode may go, as a folder or as a file.
     fn may_remove(&self, inode: usize, as_folder: bool) -> Answer<()> {
         let Inode { key, entries, .. } = &self.files.inodes[inode];
-        require(key.is_some() == as_folder, if as_folder { Errno::ENOTDIR } else { Errno::EISDIR })?;
+        require(
+            key.is_some() == as_folder,
+            if as_folder { Errno::ENOTDIR } else { Errno::EISDIR },
+        )?;
         require(entries.is_empty(), Errno::ENOTEMPTY)
     }
 
     pub(in crate::kernel) fn remove(&mut self, from: u64, path_at: u64, flags: u64) -> Answer {
         let (slot, inode) = self.entry(from, path_at)?;
         self.may_remove(inode, self.flags(flags, AT_REMOVEDIR)? != 0)?;
-        self.displace(&slot, inode, vec![DiskOp::Remove { file: self.name_for(&slot, inode) }]).map(|()| 0)
+        self.displace(&slot, inode, vec![DiskOp::Remove { file: self.name_for(&slot, inode) }])
+            .map(|()| 0)
     }
 
-    pub(in crate::kernel) fn rename(&mut self, [from, old_at, to, new_at]: [u64; 4], flags: u64) -> Answer {
+    pub(in crate::kernel) fn rename(
+        &mut self,
+        [from, old_at, to, new_at]: [u64; 4],
+        flags: u64,
+    ) -> Answer {
         let may_replace = self.flags(flags, RENAME_NOREPLACE as i32)? == 0;
-        let ((old, inode), Place { node, entry, .. }) = (self.entry(from, old_at)?, self.place(to, new_at)?);
+        let ((old, inode), Place { node, entry, .. }) =
+            (self.entry(from, old_at)?, self.place(to, new_at)?);
         let (new, is_folder) = (entry?, self.files.inodes[inode].key.is_some());
-        let mut above = std::iter::successors(Some(new.0), |at| (*at != ROOT).then(|| self.files.inodes[*at].parent));
+        let mut above = std::iter::successors(Some(new.0), |at| {
+            (*at != ROOT).then(|| self.files.inodes[*at].parent)
+        });
         require(above.all(|folder| folder != inode), Errno::EINVAL)?;
-        let rename = DiskOp::Rename { from: self.name_for(&old, inode), to: self.name_for(&new, inode) };
+        let rename =
+            DiskOp::Rename { from: self.name_for(&old, inode), to: self.name_for(&new, inode) };
         match node {
             Some(_) if !may_replace => return fail(Errno::EEXIST),
             Some(Node::Inode(other)) if other == inode => return Ok(0),
             Some(Node::Inode(other)) => {
                 self.may_remove(other, is_folder)?;
                 // The name of a folder contains its key, so one never replaces another.
-                let removal = is_folder.then(|| DiskOp::Remove { file: self.name_for(&new, other) });
+                let removal =
+                    is_folder.then(|| DiskOp::Remove { file: self.name_for(&new, other) });
                 self.displace(&new, other, removal.into_iter().chain([rename]).collect())?;
             }
             _ => drop(self.disk(|_| Ok(vec![rename]))?),
@@ -157,13 +212,21 @@ impl Kernel {
         Ok(0)
     }
 
-    pub(in crate::kernel) fn link(&mut self, [from, old_at, to, new_at]: [u64; 4], flags: u64) -> Answer {
+    pub(in crate::kernel) fn link(
+        &mut self,
+        [from, old_at, to, new_at]: [u64; 4],
+        flags: u64,
+    ) -> Answer {
         self.flags(flags, AT_SYMLINK_FOLLOW)?;
         let ((_, inode), place) = (self.entry(from, old_at)?, self.place(to, new_at)?);
-        let (new, handle) = (require(place.node.is_none(), Errno::EEXIST).and(place.entry)?, self.handle_of(inode));
+        let (new, handle) =
+            (require(place.node.is_none(), Errno::EEXIST).and(place.entry)?, self.handle_of(inode));
         require(self.files.inodes[inode].key.is_none(), Errno::EPERM)?;
         self.disk(|kernel| {
-            Ok(vec![kernel.hold(inode), DiskOp::Rename { from: handle.clone(), to: kernel.name_for(&new, inode) }])
+            Ok(vec![
+                kernel.hold(inode),
+                DiskOp::Rename { from: handle.clone(), to: kernel.name_for(&new, inode) },
+            ])
         })?;
         self.start(DiskOp::Remove { file: handle });
         self.attach(new, inode);
@@ -175,7 +238,8 @@ impl Kernel {
         require(self.is_folder(&node), Errno::ENOTDIR)?;
         if self.table.get(descriptor)?.position == 0 {
             let dots = [".", ".."].map(|name| (name.to_owned(), 1, true));
-            self.table.get(descriptor)?.entries = dots.into_iter().chain(self.entries_of(&node)).zip(1..).map(record).collect();
+            self.table.get(descriptor)?.entries =
+                dots.into_iter().chain(self.entries_of(&node)).zip(1..).map(record).collect();
         }
         let (object, mut bytes) = (self.table.get(descriptor)?, Vec::new());
         while let Some(next) = object.entries.get(object.position as usize) {
@@ -189,18 +253,22 @@ impl Kernel {
         self.put(to, &bytes).map(|_| bytes.len() as u64)
     }
 
-    /// Each name with its number, and whether it is a folder. Linux promises no order, so those of the disk have a drawn one.
+    /// Each name with its number, and whether it is a folder. Linux promises no order, so those of
+    /// the disk have a drawn one.
     fn entries_of(&self, folder: &Node) -> Vec<(String, u64, bool)> {
         let mut entries = Vec::new();
         if let Node::Inode(folder) = folder {
             let all = self.files.inodes[*folder].entries.iter();
-            entries.extend(all.map(|(name, inode)| (name.clone(), *inode as u64 + 1, self.is_folder(&Node::Inode(*inode)))));
-            entries.sort_by_key(|(_, number, _)| squall_entropy::v1::mix(self.pid, *number, 0, 0, 0));
+            entries.extend(all.map(|(name, inode)| {
+                (name.clone(), *inode as u64 + 1, self.is_folder(&Node::Inode(*inode)))
+            }));
+            entries
+                .sort_by_key(|(_, number, _)| squall_entropy::v1::mix(self.pid, *number, 0, 0, 0));
         } else if let Node::Real(real) = folder {
             let all = std::fs::read_dir(&real.path).into_iter().flatten().flatten();
-            entries.extend(
-                all.filter_map(|entry| Some((entry.file_name().into_string().ok()?, 1, entry.file_type().ok()?.is_dir()))),
-            );
+            entries.extend(all.filter_map(|entry| {
+                Some((entry.file_name().into_string().ok()?, 1, entry.file_type().ok()?.is_dir()))
+            }));
             entries.sort();
         }
         entries
@@ -211,7 +279,9 @@ impl Kernel {
 fn record(((name, number, is_folder), next): ((String, u64, bool), u64)) -> Vec<u8> {
     let len = (20 + name.len()).next_multiple_of(8);
     let kind = if is_folder { DT_DIR } else { DT_REG };
-    let mut bytes = [&words(&[number, next])[..], &(len as u16).to_le_bytes(), &[kind], name.as_bytes()].concat();
+    let mut bytes =
+        [&words(&[number, next])[..], &(len as u16).to_le_bytes(), &[kind], name.as_bytes()]
+            .concat();
     bytes.resize(len, 0);
     bytes
 }

@@ -1,4 +1,5 @@
-//! Locks of files. A machine has one process, so only the locks of different open files can conflict. Those of POSIX never do.
+//! Locks of files. A machine has one process, so only the locks of different open files can
+//! conflict. Those of POSIX never do.
 
 use std::ops::Range;
 
@@ -26,11 +27,16 @@ pub(super) struct Lock {
 
 impl Lock {
     const fn overlaps(&self, other: &Self) -> bool {
-        self.inode == other.inode && self.bytes.start < other.bytes.end && other.bytes.start < self.bytes.end
+        self.inode == other.inode
+            && self.bytes.start < other.bytes.end
+            && other.bytes.start < self.bytes.end
     }
 
     const fn conflicts(&self, held: &Self) -> bool {
-        self.kind != F_UNLCK && self.owner != held.owner && self.overlaps(held) && (self.kind == F_WRLCK || held.kind == F_WRLCK)
+        self.kind != F_UNLCK
+            && self.owner != held.owner
+            && self.overlaps(held)
+            && (self.kind == F_WRLCK || held.kind == F_WRLCK)
     }
 }
 
@@ -49,13 +55,34 @@ impl Kernel {
         self.lock(lock, operation & LOCK_NB == 0)
     }
 
-    pub(in crate::kernel) fn lock_range(&mut self, descriptor: u64, command: i32, at: u64) -> Answer {
+    pub(in crate::kernel) fn lock_range(
+        &mut self,
+        descriptor: u64,
+        command: i32,
+        at: u64,
+    ) -> Answer {
         let ([head, start, len], node) = (self.guest.read_words(at)?, self.node_of(descriptor)?);
-        let origin = [0, self.table.get(descriptor)?.position, self.len_of(&node)].get(usize::from((head >> 16) as u16)).copied();
-        let start = origin.and_then(|origin| origin.checked_add_signed(start as i64)).ok_or(Errno::EINVAL)?;
-        let end = if len == 0 { END } else { start.checked_add_signed(len as i64).ok_or(Errno::EINVAL)?.min(END) };
-        let (&Node::Inode(inode), kind @ F_RDLCK..=F_UNLCK) = (&node, i32::from(head as i16)) else { return fail(Errno::EINVAL) };
-        let lock = Lock { inode, owner: self.table.id(descriptor)?, bytes: start.min(end)..start.max(end), kind };
+        let origin = [0, self.table.get(descriptor)?.position, self.len_of(&node)]
+            .get(usize::from((head >> 16) as u16))
+            .copied();
+        let start = origin
+            .and_then(|origin| origin.checked_add_signed(start as i64))
+            .ok_or(Errno::EINVAL)?;
+        let end = if len == 0 {
+            END
+        } else {
+            start.checked_add_signed(len as i64).ok_or(Errno::EINVAL)?.min(END)
+        };
+        let (&Node::Inode(inode), kind @ F_RDLCK..=F_UNLCK) = (&node, i32::from(head as i16))
+        else {
+            return fail(Errno::EINVAL);
+        };
+        let lock = Lock {
+            inode,
+            owner: self.table.id(descriptor)?,
+            bytes: start.min(end)..start.max(end),
+            kind,
+        };
         match (command, self.files.locks.iter().find(|held| lock.conflicts(held))) {
             (F_GETLK | F_OFD_GETLK, None) => self.put(at, &(F_UNLCK as i16).to_le_bytes()),
             (F_GETLK | F_OFD_GETLK, Some(Lock { bytes, kind, .. })) => {
@@ -72,9 +99,12 @@ impl Kernel {
         if self.files.locks.iter().any(|held| new.conflicts(held)) {
             return if waits { Err(Break::Wait(Wait::Change, NEVER)) } else { fail(Errno::EAGAIN) };
         }
-        for old in Vec::from_iter(self.files.locks.extract_if(.., |held| held.owner == new.owner && held.overlaps(&new))) {
-            let rests =
-                [old.bytes.start..new.bytes.start, new.bytes.end..old.bytes.end].into_iter().filter(|bytes| !bytes.is_empty());
+        for old in Vec::from_iter(
+            self.files.locks.extract_if(.., |held| held.owner == new.owner && held.overlaps(&new)),
+        ) {
+            let rests = [old.bytes.start..new.bytes.start, new.bytes.end..old.bytes.end]
+                .into_iter()
+                .filter(|bytes| !bytes.is_empty());
             self.files.locks.extend(rests.map(|bytes| Lock { bytes, ..old }));
             self.wake(Wait::Change);
         }

@@ -1,7 +1,9 @@
-//! The files of a process. Their bytes are on the world's disk, and the kernel keeps their names and lengths.
+//! The files of a process. Their bytes are on the world's disk, and the kernel keeps their names
+//! and lengths.
 //!
-//! A call that needs the disk waits for its turn, starts its operations, and waits again. It is then tried once more, finds their
-//! result, and only now changes what the kernel keeps. Not here: what survives a power loss (`squall_core::disk::tree`).
+//! A call that needs the disk waits for its turn, starts its operations, and waits again. It is
+//! then tried once more, finds their result, and only now changes what the kernel keeps. Not here:
+//! what survives a power loss (`squall_core::disk::tree`).
 //! Read next: `paths`, `entries`, `content`.
 
 mod attributes;
@@ -102,13 +104,23 @@ pub(super) struct Files {
 impl Files {
     pub fn new(listing: &Listing) -> Self {
         let mut files = Self { umask: 0o022, ..Self::default() };
-        files.inodes.resize_with(2 + listing.iter().map(|(_, number, _)| *number).max().unwrap_or(0), Inode::default);
+        files.inodes.resize_with(
+            2 + listing.iter().map(|(_, number, _)| *number).max().unwrap_or(0),
+            Inode::default,
+        );
         files.inodes[ROOT].key = Some(String::new());
-        let entries = || listing.iter().filter_map(|(name, number, len)| Some((name, Entry::of(name)?, number + 1, *len)));
+        let entries = || {
+            listing
+                .iter()
+                .filter_map(|(name, number, len)| Some((name, Entry::of(name)?, number + 1, *len)))
+        };
         files.keys.insert(String::new(), ROOT);
-        files.keys.extend(entries().filter_map(|(_, entry, number, _)| Some((entry.key?.to_owned(), number))));
+        files.keys.extend(
+            entries().filter_map(|(_, entry, number, _)| Some((entry.key?.to_owned(), number))),
+        );
         for (name, entry, number, len) in entries() {
-            // A power loss may have taken the folder. Its entries stay out of reach, and its key is never used again.
+            // A power loss may have taken the folder. Its entries stay out of reach, and its key is
+            // never used again.
             let parent = *files.keys.entry(entry.parent.to_owned()).or_insert(usize::MAX);
             if let Some(folder) = files.inodes.get_mut(parent) {
                 folder.entries.insert(entry.name.to_owned(), number);
@@ -117,7 +129,8 @@ impl Files {
                 inode.names.push(name.clone());
             }
         }
-        files.working_folder = files.keys.get(HOME).copied().filter(|it| *it < files.inodes.len()).unwrap_or(ROOT);
+        files.working_folder =
+            files.keys.get(HOME).copied().filter(|it| *it < files.inodes.len()).unwrap_or(ROOT);
         files
     }
 }
@@ -127,13 +140,18 @@ impl Kernel {
     fn disk(&mut self, operations: impl FnOnce(&Self) -> Answer<Vec<DiskOp>>) -> Answer<DiskReply> {
         match &self.files.turn {
             Some(Turn { thread, result: Some(result), .. }) if *thread == self.current => {
-                return result
-                    .clone()
-                    .or_else(|error| fail(if error == DiskError::NoSpace { Errno::ENOSPC } else { Errno::EIO }));
+                return result.clone().or_else(|error| {
+                    fail(if error == DiskError::NoSpace { Errno::ENOSPC } else { Errno::EIO })
+                });
             }
             Some(_) => {}
             None => {
-                self.files.turn = Some(Turn { thread: self.current, number: 0, rest: operations(self)?.into(), result: None });
+                self.files.turn = Some(Turn {
+                    thread: self.current,
+                    number: 0,
+                    rest: operations(self)?.into(),
+                    result: None,
+                });
                 self.disk_done(0, Ok(DiskReply::Done));
             }
         }
@@ -174,7 +192,10 @@ impl Kernel {
     }
 
     fn is_open(&self, inode: usize) -> bool {
-        self.table.objects.values().any(|object| matches!(object.kind, Kind::File(Node::Inode(it)) if it == inode))
+        self.table
+            .objects
+            .values()
+            .any(|object| matches!(object.kind, Kind::File(Node::Inode(it)) if it == inode))
     }
 
     pub(super) fn closed_file(&mut self, id: Id, node: &Node) {
@@ -187,14 +208,17 @@ impl Kernel {
 
     fn drop_unused_handle(&mut self, inode: usize) {
         if !self.is_open(inode)
-            && let Some(file) = self.files.inodes[inode].names.pop_if(|name| Entry::of(name).is_none())
+            && let Some(file) =
+                self.files.inodes[inode].names.pop_if(|name| Entry::of(name).is_none())
         {
             self.start(DiskOp::Remove { file });
         }
     }
 
     pub(super) fn node_of(&mut self, descriptor: u64) -> Answer<Node> {
-        let Kind::File(node) = &self.table.get(descriptor)?.kind else { return fail(Errno::EINVAL) };
+        let Kind::File(node) = &self.table.get(descriptor)?.kind else {
+            return fail(Errno::EINVAL);
+        };
         self.files.was_real = matches!(node, Node::Real(_));
         Ok(node.clone())
     }

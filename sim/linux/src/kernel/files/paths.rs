@@ -1,4 +1,5 @@
-//! Resolves paths. A path that the simulated disk lacks may be a device, a made-up file, or a shared file of the real machine.
+//! Resolves paths. A path that the simulated disk lacks may be a device, a made-up file, or a
+//! shared file of the real machine.
 
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
@@ -10,9 +11,18 @@ use nix::libc::*;
 use super::{Node, ROOT, Real};
 use crate::kernel::{Answer, Kernel, fail, require};
 
-/// The real files that each program may read: libraries, interpreters, time zones and certificates of CAs.
-const SYSTEM: [&str; 8] =
-    ["/usr", "/lib", "/lib64", "/bin", "/nix/store", "/etc/ld.so.cache", "/etc/ssl/certs", "/etc/alternatives"];
+/// The real files that each program may read: libraries, interpreters, time zones and certificates
+/// of CAs.
+const SYSTEM: [&str; 8] = [
+    "/usr",
+    "/lib",
+    "/lib64",
+    "/bin",
+    "/nix/store",
+    "/etc/ld.so.cache",
+    "/etc/ssl/certs",
+    "/etc/alternatives",
+];
 
 const OWN_EXECUTABLE: &str = "/proc/self/exe";
 
@@ -37,12 +47,17 @@ impl Kernel {
             _ => match self.node_of(from)? {
                 Node::Inode(inode) => inode,
                 Node::Real(real) => {
-                    return Ok(Place { node: self.outside(&format!("{}/{path}", real.path)), entry: fail(Errno::EROFS), path });
+                    return Ok(Place {
+                        node: self.outside(&format!("{}/{path}", real.path)),
+                        entry: fail(Errno::EROFS),
+                        path,
+                    });
                 }
                 _ => return fail(Errno::ENOTDIR),
             },
         };
-        let (names, mut entry) = (Vec::from_iter(path.split('/').filter(|name| !name.is_empty())), fail(Errno::EINVAL));
+        let (names, mut entry) =
+            (Vec::from_iter(path.split('/').filter(|name| !name.is_empty())), fail(Errno::EINVAL));
         for (depth, &name) in names.iter().enumerate() {
             let folder = &self.files.inodes[at];
             require(folder.key.is_some(), Errno::ENOTDIR)?;
@@ -52,10 +67,17 @@ impl Kernel {
                 ("..", _) => (fail(Errno::EINVAL), folder.parent),
                 (_, Some(next)) => (Ok((at, name.to_owned())), *next),
                 (_, None) => {
-                    let can_have_it = depth + 1 == names.len() && (at == ROOT || !folder.names.is_empty());
-                    let node = self.outside(&format!("{}/{}", self.path_of(at), names[depth..].join("/")));
-                    let entry = if can_have_it { Ok((at, name.to_owned())) } else { fail(Errno::ENOENT) };
-                    return Ok(Place { entry: if self.files.was_real { fail(Errno::EROFS) } else { entry }, node, path });
+                    let can_have_it =
+                        depth + 1 == names.len() && (at == ROOT || !folder.names.is_empty());
+                    let node =
+                        self.outside(&format!("{}/{}", self.path_of(at), names[depth..].join("/")));
+                    let entry =
+                        if can_have_it { Ok((at, name.to_owned())) } else { fail(Errno::ENOENT) };
+                    return Ok(Place {
+                        entry: if self.files.was_real { fail(Errno::EROFS) } else { entry },
+                        node,
+                        path,
+                    });
                 }
             };
         }
@@ -78,23 +100,43 @@ impl Kernel {
             "/dev/stdout" => Some(Node::Terminal(0)),
             "/dev/stderr" => Some(Node::Terminal(1)),
             OWN_EXECUTABLE => self.real(&self.command.path.clone()),
-            _ => self.made_up_file(path).map(|bytes| Node::MadeUp(bytes.into())).or_else(|| self.real(path)),
+            _ => self
+                .made_up_file(path)
+                .map(|bytes| Node::MadeUp(bytes.into()))
+                .or_else(|| self.real(path)),
         }
     }
 
     fn real(&mut self, path: &str) -> Option<Node> {
         let mut plain = std::path::PathBuf::from("/");
-        path.split('/').for_each(|name| if name == ".." { _ = plain.pop() } else { plain.push(name) });
+        path.split('/')
+            .for_each(|name| if name == ".." { _ = plain.pop() } else { plain.push(name) });
         let mut shared = SYSTEM.into_iter().chain(self.command.shared.iter().map(String::as_str));
         self.files.was_real = shared.any(|shared| plain.starts_with(shared));
-        let about =
-            self.files.was_real.then(|| std::fs::metadata(path).ok())?.filter(|about| about.is_dir() || about.is_file())?;
+        let about = self
+            .files
+            .was_real
+            .then(|| std::fs::metadata(path).ok())?
+            .filter(|about| about.is_dir() || about.is_file())?;
         let file = if about.is_file() { Some(std::fs::File::open(path).ok()?) } else { None };
-        Some(Node::Real(Rc::new(Real { path: path.to_owned(), file, len: about.len(), modified_s: about.mtime() as u64 })))
+        Some(Node::Real(Rc::new(Real {
+            path: path.to_owned(),
+            file,
+            len: about.len(),
+            modified_s: about.mtime() as u64,
+        })))
     }
 
-    pub(in crate::kernel) fn existing(&mut self, from: u64, path_at: u64, flags: u64) -> Answer<Node> {
-        self.flags(flags, AT_SYMLINK_NOFOLLOW | AT_SYMLINK_FOLLOW | AT_NO_AUTOMOUNT | AT_EMPTY_PATH)?;
+    pub(in crate::kernel) fn existing(
+        &mut self,
+        from: u64,
+        path_at: u64,
+        flags: u64,
+    ) -> Answer<Node> {
+        self.flags(
+            flags,
+            AT_SYMLINK_NOFOLLOW | AT_SYMLINK_FOLLOW | AT_NO_AUTOMOUNT | AT_EMPTY_PATH,
+        )?;
         Ok(self.place(from, path_at)?.node.ok_or(Errno::ENOENT)?)
     }
 
@@ -106,13 +148,28 @@ impl Kernel {
         }
     }
 
-    pub(in crate::kernel) fn read_link(&mut self, from: u64, path_at: u64, to: u64, most: u64) -> Answer {
+    pub(in crate::kernel) fn read_link(
+        &mut self,
+        from: u64,
+        path_at: u64,
+        to: u64,
+        most: u64,
+    ) -> Answer {
         let place = self.place(from, path_at)?;
         let target = match place.node {
-            Some(Node::Real(real)) if place.path == OWN_EXECUTABLE => std::fs::canonicalize(&real.path).ok(),
+            Some(Node::Real(real)) if place.path == OWN_EXECUTABLE => {
+                std::fs::canonicalize(&real.path).ok()
+            }
             Some(Node::Real(real)) => std::fs::read_link(&real.path).ok(),
             // `realpath` asks for each folder on the way to a shared file.
-            None if !self.command.shared.iter().any(|it| Path::new(it).starts_with(&place.path)) => return fail(Errno::ENOENT),
+            None if !self
+                .command
+                .shared
+                .iter()
+                .any(|it| Path::new(it).starts_with(&place.path)) =>
+            {
+                return fail(Errno::ENOENT);
+            }
             _ => None,
         };
         let target = target.ok_or(Errno::EINVAL)?.into_os_string().into_encoded_bytes();
@@ -121,14 +178,17 @@ impl Kernel {
     }
 
     pub(in crate::kernel) fn working_folder(&self, to: u64, most: u64) -> Answer {
-        let path = format!("/{}\0", self.path_of(self.files.working_folder).trim_start_matches('/'));
+        let path =
+            format!("/{}\0", self.path_of(self.files.working_folder).trim_start_matches('/'));
         require(path.len() as u64 <= most, Errno::ERANGE)?;
         self.put(to, path.as_bytes()).map(|_| path.len() as u64)
     }
 
     pub(in crate::kernel) fn change_folder(&mut self, node: &Node) -> Answer {
         require(self.is_folder(node), Errno::ENOTDIR)?;
-        let Node::Inode(inode) = node else { return self.unsupported("for a folder of the real machine") };
+        let Node::Inode(inode) = node else {
+            return self.unsupported("for a folder of the real machine");
+        };
         self.files.working_folder = *inode;
         Ok(0)
     }

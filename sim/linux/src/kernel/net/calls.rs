@@ -1,4 +1,5 @@
-//! The calls on sockets. The network has only IPv4, so a socket of IPv6 takes `::`, `::1` and mapped addresses.
+//! The calls on sockets. The network has only IPv4, so a socket of IPv6 takes `::`, `::1` and
+//! mapped addresses.
 
 use core::net::{Ipv4Addr, Ipv6Addr, SocketAddrV4};
 
@@ -35,7 +36,10 @@ impl Kernel {
     fn address(&self, from: u64, len: u64) -> Answer<Option<SocketAddrV4>> {
         require((16..=128).contains(&(len as u32)), Errno::EINVAL)?;
         let bytes = self.guest.read(from, u64::from(len as u32))?;
-        let host = match (field(&bytes, 0, 2) as i32, bytes[8..].first_chunk::<16>().copied().map(Ipv6Addr::from)) {
+        let host = match (
+            field(&bytes, 0, 2) as i32,
+            bytes[8..].first_chunk::<16>().copied().map(Ipv6Addr::from),
+        ) {
             (AF_INET, _) => Some(Ipv4Addr::new(bytes[4], bytes[5], bytes[6], bytes[7])),
             (AF_INET6, Some(Ipv6Addr::UNSPECIFIED)) => Some(Ipv4Addr::UNSPECIFIED),
             (AF_INET6, Some(Ipv6Addr::LOCALHOST)) => Some(LOOPBACK_6),
@@ -77,17 +81,29 @@ impl Kernel {
         self.tcp_only(socket).map(|()| socket)
     }
 
-    pub(in crate::kernel) fn new_socket(&mut self, family: i32, kind: u64, protocol: i32) -> Answer {
+    pub(in crate::kernel) fn new_socket(
+        &mut self,
+        family: i32,
+        kind: u64,
+        protocol: i32,
+    ) -> Answer {
         let flags = self.flags(kind, TYPE_BITS | O_CLOEXEC | O_NONBLOCK)?;
         match (family, flags & TYPE_BITS) {
             (AF_INET | AF_INET6 | AF_UNIX, SOCK_STREAM | SOCK_DGRAM) => {}
             // The C library asks there for the addresses of the machine, and can do without.
             (AF_NETLINK, _) => return fail(Errno::EAFNOSUPPORT),
-            (_, kind) => return self.unsupported(format_args!("for the family {family} and the type {kind}")),
+            (_, kind) => {
+                return self
+                    .unsupported(format_args!("for the family {family} and the type {kind}"));
+            }
         }
         require([0, IPPROTO_TCP, IPPROTO_UDP].contains(&protocol), Errno::EPROTONOSUPPORT)?;
         self.free_descriptor(0)?;
-        let socket = self.network.add(Socket { family, is_udp: flags & TYPE_BITS == SOCK_DGRAM, ..Socket::default() });
+        let socket = self.network.add(Socket {
+            family,
+            is_udp: flags & TYPE_BITS == SOCK_DGRAM,
+            ..Socket::default()
+        });
         self.install(Kind::Socket(socket), O_RDWR | flags & !TYPE_BITS)
     }
 
@@ -96,12 +112,18 @@ impl Kernel {
         if kind as i32 & TYPE_BITS != SOCK_STREAM {
             return self.unsupported("for datagrams");
         }
-        self.pair(to, [O_RDWR | self.flags(kind, SOCK_STREAM | O_CLOEXEC | O_NONBLOCK)? & !TYPE_BITS; 2])
+        self.pair(
+            to,
+            [O_RDWR | self.flags(kind, SOCK_STREAM | O_CLOEXEC | O_NONBLOCK)? & !TYPE_BITS; 2],
+        )
     }
 
     pub(in crate::kernel) fn bind(&mut self, descriptor: u64, from: u64, len: u64) -> Answer {
-        // The clients of a journal ask for any name of a Unix socket, before they find that there is no journal.
-        if len as usize <= size_of::<sa_family_t>() + 1 && self.guest.read(from, 1)? == [AF_UNIX as u8] {
+        // The clients of a journal ask for any name of a Unix socket, before they find that there
+        // is no journal.
+        if len as usize <= size_of::<sa_family_t>() + 1
+            && self.guest.read(from, 1)? == [AF_UNIX as u8]
+        {
             return Ok(0);
         }
         let socket = self.tcp_socket(descriptor)?;
@@ -117,15 +139,25 @@ impl Kernel {
         Ok(0)
     }
 
-    pub(in crate::kernel) fn accept(&mut self, descriptor: u64, to: u64, len_at: u64, flags: u64) -> Answer {
-        let (listener, flags) = (self.tcp_socket(descriptor)?, self.flags(flags, O_CLOEXEC | O_NONBLOCK)?);
+    pub(in crate::kernel) fn accept(
+        &mut self,
+        descriptor: u64,
+        to: u64,
+        len_at: u64,
+        flags: u64,
+    ) -> Answer {
+        let (listener, flags) =
+            (self.tcp_socket(descriptor)?, self.flags(flags, O_CLOEXEC | O_NONBLOCK)?);
         self.free_descriptor(0)?;
-        let Some(socket) = self.network.socket(listener).backlog.as_mut().ok_or(Errno::EINVAL)?.0.pop_front() else {
+        let Some(socket) =
+            self.network.socket(listener).backlog.as_mut().ok_or(Errno::EINVAL)?.0.pop_front()
+        else {
             return self.block(descriptor, 0, SO_RCVTIMEO).and(fail(Errno::EAGAIN));
         };
         let new = self.network.socket(socket);
         new.listener = None;
-        let remote = new.tcp.as_ref().map(|tcp| encoded(new.family, tcp.remote)).unwrap_or_default();
+        let remote =
+            new.tcp.as_ref().map(|tcp| encoded(new.family, tcp.remote)).unwrap_or_default();
         self.put_sized(to, len_at, &remote)?;
         self.install(Kind::Socket(socket), O_RDWR | flags)
     }
@@ -137,10 +169,15 @@ impl Kernel {
         require(socket.family != AF_UNIX, Errno::ENOENT)?;
         require(!socket.is_connected && socket.backlog.is_none(), Errno::EISCONN)?;
         if socket.tcp.is_none() {
-            self.network.dial(number, self.address(from, len)?.ok_or(Errno::ENETUNREACH)?, self.now_ns)?;
+            self.network.dial(
+                number,
+                self.address(from, len)?.ok_or(Errno::ENETUNREACH)?,
+                self.now_ns,
+            )?;
             self.call.done = 1;
             require(
-                self.network.socket(number).is_udp || self.table.get(descriptor)?.flags & O_NONBLOCK == 0,
+                self.network.socket(number).is_udp
+                    || self.table.get(descriptor)?.flags & O_NONBLOCK == 0,
                 Errno::EINPROGRESS,
             )?;
         }
@@ -150,7 +187,9 @@ impl Kernel {
                 self.block(descriptor, 0, SO_SNDTIMEO)?;
                 fail(if self.call.done == 0 { Errno::EALREADY } else { Errno::EINPROGRESS })
             }
-            Some(State::Broken) => fail(socket.tcp.take().and_then(|tcp| tcp.error).unwrap_or(Errno::ECONNABORTED)),
+            Some(State::Broken) => {
+                fail(socket.tcp.take().and_then(|tcp| tcp.error).unwrap_or(Errno::ECONNABORTED))
+            }
             state => {
                 socket.is_connected = state.is_some();
                 Ok(0)
@@ -170,7 +209,10 @@ impl Kernel {
         let Some(number) = number else { return Ok(0) };
         let socket = self.network.socket(number);
         let has_listened = socket.backlog.take_if(|_| how != SHUT_WR).is_some();
-        require(has_listened || socket.tcp.as_ref().is_some_and(|tcp| !tcp.is_over()), Errno::ENOTCONN)?;
+        require(
+            has_listened || socket.tcp.as_ref().is_some_and(|tcp| !tcp.is_over()),
+            Errno::ENOTCONN,
+        )?;
         socket.reads_no_more |= how != SHUT_WR;
         if how != SHUT_RD {
             self.network.with_tcp(number, now_ns, &mut |tcp, out| {
@@ -181,43 +223,84 @@ impl Kernel {
         Ok(0)
     }
 
-    pub(in crate::kernel) fn socket_name(&mut self, descriptor: u64, to: u64, len_at: u64) -> Answer {
+    pub(in crate::kernel) fn socket_name(
+        &mut self,
+        descriptor: u64,
+        to: u64,
+        len_at: u64,
+    ) -> Answer {
         let nowhere = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0);
-        let name = match self.socket_or_pair(descriptor)?.map(|socket| &self.network.sockets[&socket]) {
-            None => encoded(AF_UNIX, nowhere),
-            Some(socket) if self.call.number == SYS_getsockname => encoded(socket.family, socket.local.unwrap_or(nowhere)),
-            Some(Socket { family, tcp: Some(tcp), .. }) if tcp.state == State::Open => encoded(*family, tcp.remote),
-            Some(_) => return fail(Errno::ENOTCONN),
-        };
+        let name =
+            match self.socket_or_pair(descriptor)?.map(|socket| &self.network.sockets[&socket]) {
+                None => encoded(AF_UNIX, nowhere),
+                Some(socket) if self.call.number == SYS_getsockname => {
+                    encoded(socket.family, socket.local.unwrap_or(nowhere))
+                }
+                Some(Socket { family, tcp: Some(tcp), .. }) if tcp.state == State::Open => {
+                    encoded(*family, tcp.remote)
+                }
+                Some(_) => return fail(Errno::ENOTCONN),
+            };
         self.put_sized(to, len_at, &name)
     }
 
-    pub(in crate::kernel) fn write_to_socket(&mut self, socket: u64, transfer: &Transfer) -> Answer {
+    pub(in crate::kernel) fn write_to_socket(
+        &mut self,
+        socket: u64,
+        transfer: &Transfer,
+    ) -> Answer {
         let room = self.tcp_only(socket).and_then(|()| self.network.room(socket))?;
         let bytes = self.gather(transfer, room)?;
         self.network.write(socket, &bytes, self.now_ns);
         Ok(bytes.len() as u64)
     }
 
-    pub(in crate::kernel) fn send(&mut self, descriptor: u64, mut transfer: Transfer, flags: u64) -> Answer {
+    pub(in crate::kernel) fn send(
+        &mut self,
+        descriptor: u64,
+        mut transfer: Transfer,
+        flags: u64,
+    ) -> Answer {
         self.socket_or_pair(descriptor)?;
-        transfer.message_flags = self.flags(flags, MSG_NOSIGNAL | MSG_DONTWAIT | MSG_MORE | MSG_EOR)?;
+        transfer.message_flags =
+            self.flags(flags, MSG_NOSIGNAL | MSG_DONTWAIT | MSG_MORE | MSG_EOR)?;
         self.write(descriptor, &transfer)
     }
 
-    pub(in crate::kernel) fn receive(&mut self, descriptor: u64, mut transfer: Transfer, flags: u64, name_len_at: u64) -> Answer {
+    pub(in crate::kernel) fn receive(
+        &mut self,
+        descriptor: u64,
+        mut transfer: Transfer,
+        flags: u64,
+        name_len_at: u64,
+    ) -> Answer {
         self.socket_or_pair(descriptor)?;
-        transfer.message_flags = self.flags(flags, MSG_PEEK | MSG_DONTWAIT | MSG_WAITALL | MSG_NOSIGNAL | MSG_CMSG_CLOEXEC)?;
+        transfer.message_flags = self.flags(
+            flags,
+            MSG_PEEK | MSG_DONTWAIT | MSG_WAITALL | MSG_NOSIGNAL | MSG_CMSG_CLOEXEC,
+        )?;
         let len = self.read(descriptor, &transfer)?;
         self.put(name_len_at, &[0; 4]).map(|_| len)
     }
 
-    pub(in crate::kernel) fn send_message(&mut self, descriptor: u64, header: u64, flags: u64) -> Answer {
-        let [_, _, vectors, count, _, 0] = self.guest.read_words(header)? else { return self.unsupported("with control data") };
+    pub(in crate::kernel) fn send_message(
+        &mut self,
+        descriptor: u64,
+        header: u64,
+        flags: u64,
+    ) -> Answer {
+        let [_, _, vectors, count, _, 0] = self.guest.read_words(header)? else {
+            return self.unsupported("with control data");
+        };
         self.send(descriptor, self.vectors(vectors, count)?, flags)
     }
 
-    pub(in crate::kernel) fn receive_message(&mut self, descriptor: u64, header: u64, flags: u64) -> Answer {
+    pub(in crate::kernel) fn receive_message(
+        &mut self,
+        descriptor: u64,
+        header: u64,
+        flags: u64,
+    ) -> Answer {
         let [_, _, vectors, count] = self.guest.read_words(header)?;
         let len = self.receive(descriptor, self.vectors(vectors, count)?, flags, header + 8)?;
         // It has no control data and no flags.

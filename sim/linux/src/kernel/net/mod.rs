@@ -62,16 +62,28 @@ pub(super) struct Network {
 impl Socket {
     /// Returns whether it is bound so that it takes segments for an address.
     fn has(&self, address: SocketAddrV4) -> bool {
-        let takes_it = self.options.get((IPPROTO_IPV6, IPV6_V6ONLY)) == 0 || *address.ip() == calls::LOOPBACK_6;
-        self.local
-            .is_some_and(|local| local == address || local.port() == address.port() && local.ip().is_unspecified() && takes_it)
+        let takes_it = self.options.get((IPPROTO_IPV6, IPV6_V6ONLY)) == 0
+            || *address.ip() == calls::LOOPBACK_6;
+        self.local.is_some_and(|local| {
+            local == address
+                || local.port() == address.port() && local.ip().is_unspecified() && takes_it
+        })
     }
 }
 
 impl Network {
     pub fn new(address: Ipv4Addr, nodes: u64, mut draws: Stream) -> Self {
         let splits = draws.below(3) == 0;
-        Self { address, nodes, draws, splits, sockets: BTreeMap::new(), made: 0, outgoing: Vec::new(), has_changed: false }
+        Self {
+            address,
+            nodes,
+            draws,
+            splits,
+            sockets: BTreeMap::new(),
+            made: 0,
+            outgoing: Vec::new(),
+            has_changed: false,
+        }
     }
 
     fn add(&mut self, socket: Socket) -> u64 {
@@ -85,12 +97,22 @@ impl Network {
     }
 
     fn is_own(&self, address: Ipv4Addr) -> bool {
-        address.is_loopback() && address.octets()[1] != self.address.octets()[1] || address == self.address
+        address.is_loopback() && address.octets()[1] != self.address.octets()[1]
+            || address == self.address
     }
 
     /// Works on a connection. Its segments for this machine arrive at once.
-    fn with_tcp(&mut self, number: u64, now_ns: u64, work: &mut dyn FnMut(&mut Tcp, &mut Vec<Segment>)) {
-        let Some(Socket { tcp: Some(tcp), is_closed, listener, .. }) = self.sockets.get_mut(&number) else { return };
+    fn with_tcp(
+        &mut self,
+        number: u64,
+        now_ns: u64,
+        work: &mut dyn FnMut(&mut Tcp, &mut Vec<Segment>),
+    ) {
+        let Some(Socket { tcp: Some(tcp), is_closed, listener, .. }) =
+            self.sockets.get_mut(&number)
+        else {
+            return;
+        };
         let (mut out, (state, edges), listener) = (Vec::new(), (tcp.state, tcp.edges), *listener);
         work(tcp, &mut out);
         self.has_changed |= edges != tcp.edges;
@@ -101,7 +123,8 @@ impl Network {
         if (*is_closed || state == State::Accepting) && tcp.is_over() {
             self.sockets.remove(&number);
         } else if (state, tcp.state) == (State::Accepting, State::Open)
-            && let Some((waiting, all)) = listener.and_then(|listener| self.sockets.get_mut(&listener)?.backlog.as_mut())
+            && let Some((waiting, all)) =
+                listener.and_then(|listener| self.sockets.get_mut(&listener)?.backlog.as_mut())
         {
             waiting.push_back(number);
             *all += 1;
@@ -110,25 +133,45 @@ impl Network {
     }
 
     fn send(&mut self, segment: Segment, now_ns: u64) {
-        if self.is_own(*segment.to.ip()) { self.receive(&segment, now_ns) } else { self.outgoing.push(segment) }
+        if self.is_own(*segment.to.ip()) {
+            self.receive(&segment, now_ns)
+        } else {
+            self.outgoing.push(segment)
+        }
     }
 
     fn receive(&mut self, segment: &Segment, now_ns: u64) {
-        let known = self.sockets.iter().find(|(_, socket)| socket.tcp.as_ref().is_some_and(|tcp| tcp.fits(segment)));
+        let known = self
+            .sockets
+            .iter()
+            .find(|(_, socket)| socket.tcp.as_ref().is_some_and(|tcp| tcp.fits(segment)));
         match known.map(|(number, _)| *number).or_else(|| self.admit(segment, now_ns)) {
-            Some(number) => self.with_tcp(number, now_ns, &mut |tcp, out| tcp.take(segment.clone(), now_ns, out)),
+            Some(number) => self
+                .with_tcp(number, now_ns, &mut |tcp, out| tcp.take(segment.clone(), now_ns, out)),
             None => segment.refusal().into_iter().for_each(|reset| self.send(reset, now_ns)),
         }
     }
 
     /// Makes a socket for a new connection, if one listens.
     fn admit(&mut self, segment: &Segment, now_ns: u64) -> Option<u64> {
-        let listens = |socket: &Socket| segment.kind == Kind::Connect && socket.backlog.is_some() && socket.has(segment.to);
+        let listens = |socket: &Socket| {
+            segment.kind == Kind::Connect && socket.backlog.is_some() && socket.has(segment.to)
+        };
         let (number, listener) = self.sockets.iter().find(|(_, socket)| listens(socket))?;
-        let (connection, options) = ([segment.connection[0], self.draws.u64() | 1], listener.options.clone());
-        let tcp = Some(Tcp::new([segment.to, segment.from], connection, options.timeouts(), now_ns));
+        let (connection, options) =
+            ([segment.connection[0], self.draws.u64() | 1], listener.options.clone());
+        let tcp =
+            Some(Tcp::new([segment.to, segment.from], connection, options.timeouts(), now_ns));
         let (family, local, listener) = (listener.family, Some(segment.to), Some(*number));
-        Some(self.add(Socket { family, local, options, tcp, listener, is_connected: true, ..Socket::default() }))
+        Some(self.add(Socket {
+            family,
+            local,
+            options,
+            tcp,
+            listener,
+            is_connected: true,
+            ..Socket::default()
+        }))
     }
 
     fn bind(&mut self, number: u64, mut address: SocketAddrV4) -> Answer<SocketAddrV4> {
@@ -136,14 +179,20 @@ impl Network {
         require(address.ip().is_unspecified() || self.is_own(*address.ip()), Errno::EADDRNOTAVAIL)?;
         while address.port() == 0 {
             let port = self.draws.between(32_768, 60_999) as u16;
-            if self.sockets.values().filter_map(|socket| socket.local).all(|used| used.port() != port) {
+            if self
+                .sockets
+                .values()
+                .filter_map(|socket| socket.local)
+                .all(|used| used.port() != port)
+            {
                 address.set_port(port);
             }
         }
         let new = Socket { local: Some(address), ..self.sockets[&number].clone() };
         let collides = |old: &Socket| {
             let are_alike = |key| old.options.get(key) == new.options.get(key);
-            let shares = are_alike((SOL_SOCKET, SO_REUSEPORT)) && new.options.get((SOL_SOCKET, SO_REUSEPORT)) != 0;
+            let shares = are_alike((SOL_SOCKET, SO_REUSEPORT))
+                && new.options.get((SOL_SOCKET, SO_REUSEPORT)) != 0;
             let overlaps = old.has(address) || old.local.is_some_and(|local| new.has(local));
             old.tcp.is_none() && overlaps && are_alike((IPPROTO_IPV6, IPV6_V6ONLY)) && !shares
         };
@@ -154,7 +203,9 @@ impl Network {
 
     /// The address of a socket. It gets a free port if it has none.
     fn bound(&mut self, number: u64) -> Answer<SocketAddrV4> {
-        self.socket(number).local.map_or_else(|| self.bind(number, SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0)), Ok)
+        self.socket(number)
+            .local
+            .map_or_else(|| self.bind(number, SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0)), Ok)
     }
 
     fn dial(&mut self, number: u64, mut remote: SocketAddrV4, now_ns: u64) -> Answer<()> {
@@ -162,17 +213,22 @@ impl Network {
             remote.set_ip(Ipv4Addr::LOCALHOST);
         }
         require(remote.ip().is_loopback(), Errno::ENETUNREACH)?;
-        let local =
-            SocketAddrV4::new(if self.is_own(*remote.ip()) { *remote.ip() } else { self.address }, self.bound(number)?.port());
+        let local = SocketAddrV4::new(
+            if self.is_own(*remote.ip()) { *remote.ip() } else { self.address },
+            self.bound(number)?.port(),
+        );
         let (connection, socket) = ([self.draws.u64(), 0], self.socket(number));
         socket.local = Some(local);
-        socket.tcp = (!socket.is_udp).then(|| Tcp::new([local, remote], connection, socket.options.timeouts(), now_ns));
+        socket.tcp = (!socket.is_udp)
+            .then(|| Tcp::new([local, remote], connection, socket.options.timeouts(), now_ns));
         self.with_tcp(number, now_ns, &mut |tcp, out| out.push(tcp.signal(Kind::Connect)));
         Ok(())
     }
 
     pub fn read(&mut self, number: u64, most: u64, flags: i32, now_ns: u64) -> Answer<Bytes> {
-        let Socket { tcp: Some(tcp), reads_no_more, .. } = self.socket(number) else { return fail(Errno::ENOTCONN) };
+        let Socket { tcp: Some(tcp), reads_no_more, .. } = self.socket(number) else {
+            return fail(Errno::ENOTCONN);
+        };
         if tcp.unread.is_empty() && !tcp.has_ended {
             tcp.error.take().map_or(Ok(()), fail)?;
             require(tcp.state == State::Broken || *reads_no_more, Errno::EAGAIN)?;
@@ -195,7 +251,11 @@ impl Network {
         } else {
             self.splits && self.draws.below(SPLIT_ONE_IN) == 0
         };
-        let (first, rest) = bytes.split_at(if is_split { self.draws.below(bytes.len() as u64) as usize } else { 0 });
+        let (first, rest) = bytes.split_at(if is_split {
+            self.draws.below(bytes.len() as u64) as usize
+        } else {
+            0
+        });
         self.with_tcp(number, now_ns, &mut |tcp, out| {
             for part in [first, rest].into_iter().filter(|part| !part.is_empty()) {
                 tcp.unacknowledged.extend_from_slice(part);
@@ -211,7 +271,10 @@ impl Network {
         socket.is_closed = true;
         if socket.tcp.is_none() {
             self.sockets.remove(&number);
-            return self.numbers(&|it| it.listener == Some(number)).into_iter().for_each(|waiting| self.close(waiting, now_ns));
+            return self
+                .numbers(&|it| it.listener == Some(number))
+                .into_iter()
+                .for_each(|waiting| self.close(waiting, now_ns));
         }
         self.with_tcp(number, now_ns, &mut |tcp, out| {
             if tcp.state == State::Dialing || aborts && tcp.state != State::Broken {
@@ -224,7 +287,11 @@ impl Network {
     }
 
     fn numbers(&self, is_chosen: &dyn Fn(&Socket) -> bool) -> Vec<u64> {
-        self.sockets.iter().filter(|(_, socket)| is_chosen(socket)).map(|(number, _)| *number).collect()
+        self.sockets
+            .iter()
+            .filter(|(_, socket)| is_chosen(socket))
+            .map(|(number, _)| *number)
+            .collect()
     }
 
     pub fn option(&self, number: u64, key: Key) -> u64 {
@@ -243,9 +310,13 @@ impl Network {
                 when(!waiting.is_empty(), EPOLLIN)
             }
             Socket { tcp: Some(tcp), reads_no_more, .. } => {
-                *edges = Edges { input: edges.input + tcp.edges.input, output: edges.output + tcp.edges.output };
+                *edges = Edges {
+                    input: edges.input + tcp.edges.input,
+                    output: edges.output + tcp.edges.output,
+                };
                 let is_broken = tcp.state == State::Broken;
-                let (has_ended, is_shut) = (is_broken || tcp.has_ended || *reads_no_more, is_broken || tcp.end.is_some());
+                let (has_ended, is_shut) =
+                    (is_broken || tcp.has_ended || *reads_no_more, is_broken || tcp.end.is_some());
                 when(!tcp.unread.is_empty(), EPOLLIN)
                     | when(has_ended, EPOLLIN | EPOLLRDHUP)
                     | when(is_shut || tcp.room() > 0, EPOLLOUT)
@@ -257,11 +328,15 @@ impl Network {
     }
 
     pub fn deadline_ns(&self) -> u64 {
-        self.sockets.values().fold(NEVER, |first, socket| socket.tcp.as_ref().map_or(first, |tcp| tcp.deadline_ns().min(first)))
+        self.sockets.values().fold(NEVER, |first, socket| {
+            socket.tcp.as_ref().map_or(first, |tcp| tcp.deadline_ns().min(first))
+        })
     }
 
     pub fn fire_timers(&mut self, now_ns: u64) {
-        for number in self.numbers(&|socket| socket.tcp.as_ref().is_some_and(|tcp| tcp.deadline_ns() <= now_ns)) {
+        for number in self
+            .numbers(&|socket| socket.tcp.as_ref().is_some_and(|tcp| tcp.deadline_ns() <= now_ns))
+        {
             self.with_tcp(number, now_ns, &mut |tcp, out| {
                 // An earlier one may just have answered it.
                 if tcp.deadline_ns() <= now_ns {
@@ -279,8 +354,12 @@ impl Kernel {
 
     /// Resets this end of all connections with an address.
     pub fn reset_connections(&mut self, with: Ipv4Addr) {
-        for number in self.network.numbers(&|socket| socket.tcp.as_ref().is_some_and(|tcp| *tcp.remote.ip() == with)) {
-            self.network.with_tcp(number, self.now_ns, &mut |tcp, _| tcp.break_with(Errno::ECONNRESET));
+        for number in self
+            .network
+            .numbers(&|socket| socket.tcp.as_ref().is_some_and(|tcp| *tcp.remote.ip() == with))
+        {
+            self.network
+                .with_tcp(number, self.now_ns, &mut |tcp, _| tcp.break_with(Errno::ECONNRESET));
         }
     }
 

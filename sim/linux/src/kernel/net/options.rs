@@ -21,11 +21,13 @@ const fn default(key: Key) -> Option<u64> {
     Some(match key {
         (
             SOL_SOCKET,
-            SO_REUSEADDR | SO_REUSEPORT | SO_KEEPALIVE | SO_LINGER | SO_RCVTIMEO | SO_SNDTIMEO | SO_BROADCAST | SO_PRIORITY,
+            SO_REUSEADDR | SO_REUSEPORT | SO_KEEPALIVE | SO_LINGER | SO_RCVTIMEO | SO_SNDTIMEO
+            | SO_BROADCAST | SO_PRIORITY,
         )
         | (
             IPPROTO_TCP,
-            TCP_NODELAY | TCP_CORK | TCP_QUICKACK | TCP_DEFER_ACCEPT | TCP_FASTOPEN | TCP_USER_TIMEOUT | TCP_NOTSENT_LOWAT,
+            TCP_NODELAY | TCP_CORK | TCP_QUICKACK | TCP_DEFER_ACCEPT | TCP_FASTOPEN
+            | TCP_USER_TIMEOUT | TCP_NOTSENT_LOWAT,
         )
         | (IPPROTO_IP, IP_TOS | IP_BIND_ADDRESS_NO_PORT)
         | (IPPROTO_IPV6, IPV6_V6ONLY | IPV6_TCLASS) => 0,
@@ -50,10 +52,16 @@ impl Options {
 
     pub fn timeouts(&self) -> Timeouts {
         let [idle, interval, count, limit] =
-            [TCP_KEEPIDLE, TCP_KEEPINTVL, TCP_KEEPCNT, TCP_USER_TIMEOUT].map(|it| self.get((IPPROTO_TCP, it)));
-        let probe_ns = if self.get((SOL_SOCKET, SO_KEEPALIVE)) == 0 { NEVER } else { idle * SECOND };
+            [TCP_KEEPIDLE, TCP_KEEPINTVL, TCP_KEEPCNT, TCP_USER_TIMEOUT]
+                .map(|it| self.get((IPPROTO_TCP, it)));
+        let probe_ns =
+            if self.get((SOL_SOCKET, SO_KEEPALIVE)) == 0 { NEVER } else { idle * SECOND };
         let silence_ns = probe_ns.saturating_add((interval * count).saturating_mul(SECOND));
-        Timeouts { probe_ns, silence_ns, unanswered_ns: if limit == 0 { 127 * SECOND } else { limit * MS } }
+        Timeouts {
+            probe_ns,
+            silence_ns,
+            unanswered_ns: if limit == 0 { 127 * SECOND } else { limit * MS },
+        }
     }
 }
 
@@ -62,7 +70,13 @@ impl Kernel {
         self.unsupported(format_args!("with the option {name} of level {level}"))
     }
 
-    pub(in crate::kernel) fn set_option(&mut self, descriptor: u64, key: Key, from: u64, len: u64) -> Answer {
+    pub(in crate::kernel) fn set_option(
+        &mut self,
+        descriptor: u64,
+        key: Key,
+        from: u64,
+        len: u64,
+    ) -> Answer {
         let socket = self.socket_or_pair(descriptor)?;
         require(len as u32 >= 4, Errno::EINVAL)?;
         let value = match key {
@@ -74,24 +88,40 @@ impl Kernel {
             (SOL_SOCKET, SO_LINGER) => self.guest.read_words::<1>(from)?[0],
             _ => u64::from(self.guest.read_int(from)? as u32),
         };
-        if let Some(Socket { options, tcp, .. }) = socket.map(|socket| self.network.socket(socket)) {
+        if let Some(Socket { options, tcp, .. }) = socket.map(|socket| self.network.socket(socket))
+        {
             options.0.insert(key, value);
             tcp.iter_mut().for_each(|tcp| tcp.timeouts = options.timeouts());
         }
         Ok(0)
     }
 
-    pub(in crate::kernel) fn get_option(&mut self, descriptor: u64, key: Key, to: u64, len_at: u64) -> Answer {
+    pub(in crate::kernel) fn get_option(
+        &mut self,
+        descriptor: u64,
+        key: Key,
+        to: u64,
+        len_at: u64,
+    ) -> Answer {
         let of_pair = &mut Socket { family: AF_UNIX, ..Socket::default() };
-        let socket = self.socket_or_pair(descriptor)?.map_or(of_pair, |socket| self.network.socket(socket));
+        let socket =
+            self.socket_or_pair(descriptor)?.map_or(of_pair, |socket| self.network.socket(socket));
         let (int, value) = (|value: i32| value.to_le_bytes().to_vec(), socket.options.get(key));
         let mut bytes = match key {
-            (SOL_SOCKET, SO_ERROR) => int(socket.tcp.as_mut().and_then(|tcp| tcp.error.take()).map_or(0, |error| error as i32)),
+            (SOL_SOCKET, SO_ERROR) => int(socket
+                .tcp
+                .as_mut()
+                .and_then(|tcp| tcp.error.take())
+                .map_or(0, |error| error as i32)),
             (SOL_SOCKET, SO_TYPE) => int(SOCK_STREAM),
             (SOL_SOCKET, SO_DOMAIN) => int(socket.family),
-            (SOL_SOCKET, SO_PROTOCOL) => int(if socket.family == AF_UNIX { 0 } else { IPPROTO_TCP }),
+            (SOL_SOCKET, SO_PROTOCOL) => {
+                int(if socket.family == AF_UNIX { 0 } else { IPPROTO_TCP })
+            }
             (SOL_SOCKET, SO_ACCEPTCONN) => int(socket.backlog.is_some().into()),
-            (SOL_SOCKET, SO_RCVTIMEO | SO_SNDTIMEO) => words(&[value / SECOND, value % SECOND / 1_000]),
+            (SOL_SOCKET, SO_RCVTIMEO | SO_SNDTIMEO) => {
+                words(&[value / SECOND, value % SECOND / 1_000])
+            }
             (SOL_SOCKET, SO_LINGER) => words(&[value]),
             _ if default(key).is_none() => return self.unknown_option(key),
             _ => int(value as i32),

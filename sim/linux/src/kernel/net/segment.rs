@@ -25,7 +25,8 @@ pub(super) enum Kind {
 pub struct Segment {
     pub(super) from: SocketAddrV4,
     pub(crate) to: SocketAddrV4,
-    /// One drawn number of each end, so that a late copy never fits a later connection. The second one is 0 until it is known.
+    /// One drawn number of each end, so that a late copy never fits a later connection. The second
+    /// one is 0 until it is known.
     pub(super) connection: [u64; 2],
     pub(super) kind: Kind,
     /// The place of its bytes in the stream. The end of a stream takes one place, too.
@@ -40,13 +41,18 @@ impl Segment {
     /// The number of the client that it is sent to, if that is no node.
     #[must_use]
     pub const fn client(&self) -> Option<u8> {
-        if let [127, 1, 1, client @ 1..=u8::MAX] = self.to.ip().octets() { Some(client) } else { None }
+        if let [127, 1, 1, client @ 1..=u8::MAX] = self.to.ip().octets() {
+            Some(client)
+        } else {
+            None
+        }
     }
 
     /// The answer of a machine that has no socket for it.
     #[must_use]
     pub fn refusal(&self) -> Option<Self> {
-        let reset = Self { from: self.to, to: self.from, kind: Kind::Reset, bytes: Bytes::new(), ..*self };
+        let reset =
+            Self { from: self.to, to: self.from, kind: Kind::Reset, bytes: Bytes::new(), ..*self };
         (!matches!(self.kind, Kind::Reset | Kind::Ack)).then_some(reset)
     }
 }

@@ -1,4 +1,5 @@
-//! One end of a TCP connection. It numbers, acknowledges and repeats bytes, because links lose, copy and reorder segments.
+//! One end of a TCP connection. It numbers, acknowledges and repeats bytes, because links lose,
+//! copy and reorder segments.
 //!
 //! It has no congestion control. Not here: ports and listeners ([`super`]).
 
@@ -18,7 +19,8 @@ const SEGMENT_BYTES: u64 = 32 << 10;
 
 const ACK_DELAY_NS: u64 = 40 * MS;
 
-/// The first pause before a repetition, and how often it doubles. Linux proceeds to two minutes, which no run lasts.
+/// The first pause before a repetition, and how often it doubles. Linux proceeds to two minutes,
+/// which no run lasts.
 const REPEAT_NS: u64 = 200 * MS;
 const DOUBLINGS_MAX: u64 = 3;
 
@@ -75,7 +77,12 @@ pub(super) struct Tcp {
 
 impl Tcp {
     /// A new end. It dials if the connection has no second number.
-    pub fn new([local, remote]: [SocketAddrV4; 2], connection: [u64; 2], timeouts: Timeouts, now_ns: u64) -> Self {
+    pub fn new(
+        [local, remote]: [SocketAddrV4; 2],
+        connection: [u64; 2],
+        timeouts: Timeouts,
+        now_ns: u64,
+    ) -> Self {
         Self {
             state: if connection[1] == 0 { State::Dialing } else { State::Accepting },
             local,
@@ -103,15 +110,27 @@ impl Tcp {
     }
 
     pub fn fits(&self, segment: &Segment) -> bool {
-        let is_known =
-            segment.connection[1] == self.connection[1] || self.state == State::Dialing || segment.kind == Kind::Connect;
-        segment.connection[0] == self.connection[0] && is_known && segment.to == self.local && self.state != State::Broken
+        let is_known = segment.connection[1] == self.connection[1]
+            || self.state == State::Dialing
+            || segment.kind == Kind::Connect;
+        segment.connection[0] == self.connection[0]
+            && is_known
+            && segment.to == self.local
+            && self.state != State::Broken
     }
 
     /// A segment without bytes. It acknowledges all that has arrived.
     pub fn signal(&mut self, kind: Kind) -> Segment {
         (self.ack_ns, self.offered) = (NEVER, self.own_window_end());
-        let Self { local: from, remote: to, connection, sent: offset, received, offered: window_end, .. } = *self;
+        let Self {
+            local: from,
+            remote: to,
+            connection,
+            sent: offset,
+            received,
+            offered: window_end,
+            ..
+        } = *self;
         Segment { from, to, connection, kind, offset, bytes: Bytes::new(), received, window_end }
     }
 
@@ -129,7 +148,8 @@ impl Tcp {
 
     /// Returns whether it will never send again.
     pub fn is_over(&self) -> bool {
-        self.state == State::Broken || self.has_ended && self.end.is_some_and(|end| end < self.acknowledged)
+        self.state == State::Broken
+            || self.has_ended && self.end.is_some_and(|end| end < self.acknowledged)
     }
 
     pub fn break_with(&mut self, error: Errno) {
@@ -139,7 +159,8 @@ impl Tcp {
             _ if self.has_ended => self.end.is_none().then_some(Errno::EPIPE),
             _ => Some(error),
         };
-        (self.state, self.edges) = (State::Broken, Edges { input: self.edges.input + 1, output: self.edges.output + 1 });
+        (self.state, self.edges) =
+            (State::Broken, Edges { input: self.edges.input + 1, output: self.edges.output + 1 });
     }
 
     /// Sends all that the other end has room for, and tells it of new room here.
@@ -150,13 +171,18 @@ impl Tcp {
         let written = self.acknowledged + self.unacknowledged.len() as u64;
         while self.sent < written.min(self.window_end) || self.end == Some(self.sent) {
             let until = written.min(self.window_end).min(self.sent + SEGMENT_BYTES);
-            let bytes = &self.unacknowledged[(self.sent - self.acknowledged) as usize..(until - self.acknowledged) as usize];
+            let bytes = &self.unacknowledged
+                [(self.sent - self.acknowledged) as usize..(until - self.acknowledged) as usize];
             let (bytes, is_last) = (Bytes::copy_from_slice(bytes), self.end == Some(until));
-            out.push(Segment { bytes, ..self.signal(if is_last { Kind::Close } else { Kind::Data }) });
+            out.push(Segment {
+                bytes,
+                ..self.signal(if is_last { Kind::Close } else { Kind::Data })
+            });
             self.sent = until + u64::from(is_last);
         }
         if self.repeat_ns == NEVER && self.acknowledged < self.sent.max(written) {
-            (self.repeat_ns, self.repetitions, self.waits_since_ns) = (now_ns + REPEAT_NS, 0, now_ns);
+            (self.repeat_ns, self.repetitions, self.waits_since_ns) =
+                (now_ns + REPEAT_NS, 0, now_ns);
         }
         if self.ack_ns <= now_ns || self.own_window_end() >= self.offered + SEGMENT_BYTES {
             out.push(self.signal(Kind::Ack));
@@ -175,7 +201,8 @@ impl Tcp {
             }
             _ => {}
         }
-        (self.heard_ns, self.waits_since_ns, self.window_end) = (now_ns, now_ns, self.window_end.max(segment.window_end));
+        (self.heard_ns, self.waits_since_ns, self.window_end) =
+            (now_ns, now_ns, self.window_end.max(segment.window_end));
         let news = segment.received.saturating_sub(self.acknowledged);
         if news > 0 || self.sent == self.acknowledged && self.unacknowledged.is_empty() {
             self.edges.output += u64::from(self.room() == 0);
@@ -191,12 +218,16 @@ impl Tcp {
     }
 
     fn take_bytes(&mut self, segment: Segment, now_ns: u64) {
-        let is_plain = segment.kind == Kind::Data && segment.offset == self.received && self.early.is_empty();
+        let is_plain =
+            segment.kind == Kind::Data && segment.offset == self.received && self.early.is_empty();
         self.ack_ns = self.ack_ns.min(if is_plain { now_ns + ACK_DELAY_NS } else { now_ns });
         self.early.insert(segment.offset, segment);
-        while let Some(next) = self.early.first_entry().filter(|next| *next.key() <= self.received) {
+        while let Some(next) = self.early.first_entry().filter(|next| *next.key() <= self.received)
+        {
             let Segment { offset, bytes, kind, .. } = next.remove();
-            if let Some(new) = bytes.get((self.received - offset) as usize..).filter(|_| !self.has_ended) {
+            if let Some(new) =
+                bytes.get((self.received - offset) as usize..).filter(|_| !self.has_ended)
+            {
                 self.unread.extend_from_slice(new);
                 self.has_ended = kind == Kind::Close;
                 self.received += new.len() as u64 + u64::from(self.has_ended);
@@ -219,11 +250,14 @@ impl Tcp {
             return self.flush(now_ns, out);
         }
         let is_idle = self.state == State::Open && self.sent == self.acknowledged;
-        if now_ns - self.waits_since_ns >= if is_idle { self.timeouts.silence_ns } else { self.timeouts.unanswered_ns } {
+        if now_ns - self.waits_since_ns
+            >= if is_idle { self.timeouts.silence_ns } else { self.timeouts.unanswered_ns }
+        {
             return self.break_with(Errno::ETIMEDOUT);
         }
         self.repetitions += 1;
-        (self.repeat_ns, self.sent) = (now_ns + (REPEAT_NS << self.repetitions.min(DOUBLINGS_MAX)), self.acknowledged);
+        (self.repeat_ns, self.sent) =
+            (now_ns + (REPEAT_NS << self.repetitions.min(DOUBLINGS_MAX)), self.acknowledged);
         match self.state {
             State::Dialing => out.push(self.signal(Kind::Connect)),
             State::Accepting => out.push(self.signal(Kind::Accept)),

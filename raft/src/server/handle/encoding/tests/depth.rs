@@ -25,7 +25,9 @@ fn is_too_deep<T>(result: Result<T, String>) {
 fn holds<T: Serialize + DeserializeOwned + PartialEq>(times: usize, leaf: T, wrap: fn(T) -> T) {
     on_large_stack(|| {
         let deepest = (0..times).fold(leaf, |value, _| wrap(value));
-        let bytes = on_small_stack(|| fingerprint(&deepest).and_then(|_| encode(&deepest, Vec::new()))).unwrap();
+        let bytes =
+            on_small_stack(|| fingerprint(&deepest).and_then(|_| encode(&deepest, Vec::new())))
+                .unwrap();
         assert!(on_small_stack(|| decode::<T>(&bytes)).unwrap() == deepest);
         let deeper = wrap(deepest);
         on_small_stack(|| {
@@ -50,7 +52,10 @@ fn values_work_up_to_the_limit() {
 fn the_first_format_ends_where_old_readers_do_and_deeper_old_bytes_open() {
     on_large_stack(|| {
         let tree = |levels| (1..levels).fold(Tree::Leaf, |next, _| Tree::Not(next.into()));
-        assert_eq!([32, 33, 256, 257].map(|levels| arrives(&tree(levels))), [First, First, First, Second]);
+        assert_eq!(
+            [32, 33, 256, 257].map(|levels| arrives(&tree(levels))),
+            [First, First, First, Second]
+        );
         assert_eq!(decode(&old_bytes(&tree(LEVELS_MAX))), Ok(tree(LEVELS_MAX)));
         is_too_deep(decode::<Tree>(&old_bytes(&tree(LEVELS_MAX + 1))));
     });

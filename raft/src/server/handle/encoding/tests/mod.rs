@@ -49,7 +49,8 @@ fn old_value<T: DeserializeOwned>(mut bytes: &[u8]) -> Option<T> {
     ciborium::from_reader(&mut bytes).ok().filter(|_| bytes.is_empty())
 }
 
-/// Checks that a value comes back, in the old bytes if and only if those bring it back. Returns its format.
+/// Checks that a value comes back, in the old bytes if and only if those bring it back. Returns its
+/// format.
 #[track_caller]
 fn arrives<T: Serialize + DeserializeOwned + PartialEq + Debug>(value: &T) -> Format {
     let bytes = encode(value, vec![7]).unwrap();
@@ -75,7 +76,10 @@ fn a_state_that_the_oldest_release_could_not_read_back_opens_unless_a_guess_woul
         assert!(decode::<(IpAddr, Flat<Tagged<T>>)>(&bytes).is_err());
         rescue::decode_state(&bytes, &|_| ()).map(|copy| state == copy)
     }
-    assert_eq!(rescued((HOME, SocketAddr::from(([1_u16; 8], 7)), [1_u8; 4], (), None::<u8>)), Ok(true));
+    assert_eq!(
+        rescued((HOME, SocketAddr::from(([1_u16; 8], 7)), [1_u8; 4], (), None::<u8>)),
+        Ok(true)
+    );
     assert_eq!(rescued((Ipv4Addr::LOCALHOST, [1_u8; 5])), Ok(true));
     assert!(rescued((Ipv4Addr::LOCALHOST, Either::<String, _>::Right([1_u8; 4]))).is_err());
 }
@@ -88,9 +92,15 @@ fn a_field_that_a_state_drops_is_named() {
         struct Aliased { kept: u8, #[serde(alias = "quantity")] count: u8 }
     }
     fn dropped<T: Serialize + DeserializeOwned>() -> Vec<u8> {
-        let (bytes, name) = (encode(&vec![Old { kept: 1, quantity: 2 }], Vec::new()).unwrap(), std::cell::Cell::default());
+        let (bytes, name) = (
+            encode(&vec![Old { kept: 1, quantity: 2 }], Vec::new()).unwrap(),
+            std::cell::Cell::default(),
+        );
         rescue::decode_state::<Vec<T>>(&bytes, &|field| name.set(field.to_vec())).unwrap();
         name.take()
     }
-    assert_eq!([dropped::<Old>(), dropped::<Renamed>(), dropped::<Aliased>()], [&b""[..], b"quantity", b""]);
+    assert_eq!(
+        [dropped::<Old>(), dropped::<Renamed>(), dropped::<Aliased>()],
+        [&b""[..], b"quantity", b""]
+    );
 }

@@ -80,8 +80,11 @@ fn model() -> impl Strategy<Value = Model> {
         prop_oneof![
             5 => wrapped,
             1 => vec(option::of(inner.clone()), 0..3).prop_map(Model::Sequence),
-            1 => btree_map(any::<(i8, Option<Option<bool>>)>(), inner.clone(), 0..3).prop_map(Model::Map),
-            1 => option::of(option::of(inner)).prop_map(|left_out| Model::Attributes(Attributes { left_out, renamed: 1, skipped: 0 }.into())),
+            1 => btree_map(any::<(i8, Option<Option<bool>>)>(), inner.clone(), 0..3)
+                .prop_map(Model::Map),
+            1 => option::of(option::of(inner)).prop_map(
+                |left_out| Model::Attributes(Attributes { left_out, renamed: 1, skipped: 0 }.into())
+            ),
         ]
     })
 }
@@ -89,7 +92,11 @@ fn model() -> impl Strategy<Value = Model> {
 /// Mostly bytes that begin short items, so that a few of them often form a value.
 fn byte() -> impl Strategy<Value = u8> {
     let low = prop_oneof![6 => 0..4_u8, 1 => 20..28_u8, 1 => Just(31)];
-    prop_oneof![6 => (0..8_u8, low).prop_map(|(major, low)| major << 5 | low), 1 => Just(0xff), 1 => any::<u8>()]
+    prop_oneof![
+        6 => (0..8_u8, low).prop_map(|(major, low)| major << 5 | low),
+        1 => Just(0xff),
+        1 => any::<u8>()
+    ]
 }
 
 /// The values are compared as text, because a NaN equals nothing.
@@ -116,17 +123,32 @@ proptest! {
     }
 
     #[test]
-    fn floats_keep_their_bits(single: u32, double: u64, nan: bool, shift in 0..64, unit: Option<()>) {
-        let (single, double) = (single | (u32::from(nan) * (0xff << 23)), double << shift | (u64::from(nan) * (0x7ff << 52)));
+    fn floats_keep_their_bits(
+        single: u32, double: u64, nan: bool, shift in 0..64, unit: Option<()>
+    ) {
+        let (single, double) = (
+            single | (u32::from(nan) * (0xff << 23)),
+            double << shift | (u64::from(nan) * (0x7ff << 52))
+        );
         let value = Tagged::Full { value: (f32::from_bits(single), f64::from_bits(double), unit) };
         prop_assert_eq!(encode_as(First, &value, Vec::new()), Ok(old_bytes(&value)));
-        let copy: Tagged<(f32, f64, Option<()>)> = decode(&encode(&value, Vec::new()).unwrap()).unwrap();
-        assert!(matches!(copy, Tagged::Full { value: (a, b, _) } if (a.to_bits(), b.to_bits()) == (single, double)));
+        let copy: Tagged<(f32, f64, Option<()>)> =
+            decode(&encode(&value, Vec::new()).unwrap()).unwrap();
+        assert!(
+            matches!(
+                copy,
+                Tagged::Full { value: (a, b, _) } if (a.to_bits(), b.to_bits()) == (single, double)
+            )
+        );
     }
 
     #[test]
-    fn damaged_values_mean_what_they_meant(value in model(), edits in vec((any::<Index>(), byte(), 0..2_usize), 8)) {
-        for ((at, byte, replaced), format) in edits.into_iter().zip([First, Second].into_iter().cycle()) {
+    fn damaged_values_mean_what_they_meant(
+        value in model(), edits in vec((any::<Index>(), byte(), 0..2_usize), 8)
+    ) {
+        for ((at, byte, replaced), format) in edits.into_iter().zip(
+            [First, Second].into_iter().cycle()
+        ) {
             let mut bytes = encode_as(format, &value, Vec::new()).unwrap();
             let at = at.index(bytes.len());
             bytes.splice(at..at + replaced, [byte]);

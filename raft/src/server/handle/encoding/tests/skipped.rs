@@ -6,8 +6,13 @@ use super::*;
 values! {
     struct Sale { quantity: u8, note: Option<String> }
     struct Removed { quantity: u8 }
-    struct Renamed { #[serde(alias = "quantity")] count: u8, #[serde(alias = "note")] text: Option<String> }
-    struct Sparse { quantity: u8, #[serde(default, skip_serializing_if = "Option::is_none")] note: Option<String> }
+    struct Renamed {
+        #[serde(alias = "quantity")] count: u8, #[serde(alias = "note")] text: Option<String>
+    }
+    struct Sparse {
+        quantity: u8,
+        #[serde(default, skip_serializing_if = "Option::is_none")] note: Option<String>
+    }
     struct Unread { quantity: u8, #[serde(skip_deserializing)] note: Option<String> }
     struct Unwritten { quantity: u8, #[serde(skip_serializing)] note: Option<String> }
     struct Open { quantity: u8, #[serde(flatten)] rest: BTreeMap<String, Option<String>> }
@@ -57,7 +62,8 @@ fn a_field_that_the_type_knows_is_not_skipped_however_it_writes_it() {
 
 #[test]
 fn a_namesake_at_another_depth_hides_no_skipped_field() {
-    let value = Flat { id: 1, rest: Field { value: Flat { id: 2, rest: Removed { quantity: 3 } } } };
+    let value =
+        Flat { id: 1, rest: Field { value: Flat { id: 2, rest: Removed { quantity: 3 } } } };
     assert_eq!(skipped::<Flat<Field<Removed>>>(&value).as_deref(), Some("id"));
 }
 

@@ -11,7 +11,9 @@ fn restored<T: Serialize + DeserializeOwned>(value: &T) -> (Format, T) {
     (Format::of(&bytes), decode(&bytes).unwrap())
 }
 
-fn everywhere<T: Serialize + DeserializeOwned + PartialEq + Debug + Clone>(value: &T) -> [Format; 5] {
+fn everywhere<T: Serialize + DeserializeOwned + PartialEq + Debug + Clone>(
+    value: &T,
+) -> [Format; 5] {
     [
         arrives(value),
         arrives(&Adjacent::One(value.clone())),
@@ -30,13 +32,19 @@ fn only_values_that_need_it_get_the_second_format() {
     assert_eq!(everywhere(&Unit), [First, First, Second, Second, Second]);
     assert_eq!(arrives(&Flat { id: 1, rest: BTreeMap::from([(-1, 2), (0, 3)]) }), Second);
     assert_eq!(arrives(&SocketAddrV6::new(Ipv6Addr::LOCALHOST, 1, 0, 3)), Second);
-    assert_eq!(arrives(&(ciborium::tag::Captured(Some(9), 1), ciborium::tag::Captured(None, 1))), First);
+    assert_eq!(
+        arrives(&(ciborium::tag::Captured(Some(9), 1), ciborium::tag::Captured(None, 1))),
+        First
+    );
 }
 
 #[test]
 fn the_bytes_of_the_second_format_never_change() {
     let value = (Some(Some(None::<u8>)), Some(()), Some(1), HOME, f32::from_bits(0x7f80_0001));
-    assert_eq!(encode(&value, Vec::new()).unwrap(), b"\xfc\x85\xe0\xe0\xf6\xe0\xf7\x01\x69127.0.0.1\xfa\x7f\x80\x00\x01");
+    assert_eq!(
+        encode(&value, Vec::new()).unwrap(),
+        b"\xfc\x85\xe0\xe0\xf6\xe0\xf7\x01\x69127.0.0.1\xfa\x7f\x80\x00\x01"
+    );
 }
 
 #[test]
@@ -56,7 +64,10 @@ fn long_text_arrives_in_a_type_that_borrows_it() {
     }
     values! { struct Url(#[serde(deserialize_with = "borrow")] String); }
     let long = Url("x".repeat(4097));
-    assert_eq!([arrives(&Url("x".repeat(4096))), arrives(&long.0), arrives(&long)], [First, First, Second]);
+    assert_eq!(
+        [arrives(&Url("x".repeat(4096))), arrives(&long.0), arrives(&long)],
+        [First, First, Second]
+    );
     assert_eq!(decode(&old_bytes(&long)), Ok(long));
 }
 
@@ -98,11 +109,26 @@ fn a_newer_type_reads_older_values() {
     values! {
         struct Old { a: u8, b: i8, c: f32, d: u8, e: Result<u8, u8>, removed: Option<()> }
         enum Grown { Added, Ok(u8) }
-        struct New { #[serde(default)] added: u8, b: i128, a: Option<u8>, c: f64, #[serde(alias = "d")] id: Newtype<u64>, e: Grown }
+        struct New {
+            #[serde(default)] added: u8,
+            b: i128,
+            a: Option<u8>,
+            c: f64,
+            #[serde(alias = "d")] id: Newtype<u64>,
+            e: Grown
+        }
     }
     for format in [First, Second] {
-        let bytes = encode_as(format, &Old { a: 1, b: -2, c: 0.5, d: 3, e: Ok(4), removed: Some(()) }, Vec::new()).unwrap();
-        assert_eq!(decode(&bytes), Ok(New { added: 0, b: -2, a: Some(1), c: 0.5, id: Newtype(3), e: Grown::Ok(4) }));
+        let bytes = encode_as(
+            format,
+            &Old { a: 1, b: -2, c: 0.5, d: 3, e: Ok(4), removed: Some(()) },
+            Vec::new(),
+        )
+        .unwrap();
+        assert_eq!(
+            decode(&bytes),
+            Ok(New { added: 0, b: -2, a: Some(1), c: 0.5, id: Newtype(3), e: Grown::Ok(4) })
+        );
     }
 }
 
@@ -137,7 +163,10 @@ fn serde_itself_loses_these() {
     assert_eq!(restored(&Skipped { value: 1 }).1.value, 0);
     assert_eq!(restored(&Either::<u64, u8>::Right(1)).1, Either::Left(1));
     assert_eq!(restored(&Either::<String, _>::Right(HOME)).1, Either::Left(HOME.to_string()));
-    assert_eq!(restored(&Flat { id: 1, rest: None::<Field<Option<u8>>> }).1.rest, Some(Field { value: None }));
+    assert_eq!(
+        restored(&Flat { id: 1, rest: None::<Field<Option<u8>>> }).1.rest,
+        Some(Field { value: None })
+    );
     assert_eq!(restored(&Flat { id: 1, rest: Some(Field { value: 1_u128 }) }).1.rest, None);
     assert_eq!(restored(&SocketAddrV6::new(Ipv6Addr::LOCALHOST, 1, 2, 0)).1.flowinfo(), 0);
 }
@@ -152,13 +181,28 @@ fn serde_itself_cannot_read_these() {
     let refusals = [
         (encode(&Tagged::Full { value: 1_u128 }, Vec::new()), "u128 is not supported"),
         (encode(&Either::<bool, i128>::Right(1), Vec::new()), "did not match any variant"),
-        (encode(&Flat { id: 1, rest: Field { value: 1_i128 } }, Vec::new()), "i128 is not supported"),
-        (encode(&Flat { id: 1, rest: BTreeMap::from([((1, 2), 3)]) }, Vec::new()), "invalid type: sequence"),
+        (
+            encode(&Flat { id: 1, rest: Field { value: 1_i128 } }, Vec::new()),
+            "i128 is not supported",
+        ),
+        (
+            encode(&Flat { id: 1, rest: BTreeMap::from([((1, 2), 3)]) }, Vec::new()),
+            "invalid type: sequence",
+        ),
         (encode(&Bare::Number(1), Vec::new()), "cannot serialize tagged newtype variant"),
-        (encode_checked(&Flat { id: 1, rest: BTreeMap::from([("id".to_owned(), 3)]) }, Vec::new()), "duplicate field `id`"),
+        (
+            encode_checked(
+                &Flat { id: 1, rest: BTreeMap::from([("id".to_owned(), 3)]) },
+                Vec::new(),
+            ),
+            "duplicate field `id`",
+        ),
         (encode_checked(&Sparse { list: Vec::new() }, Vec::new()), "missing field `list`"),
     ];
     for (result, expected) in refusals {
-        assert!(result.as_ref().is_err_and(|why| why.contains(expected)), "{result:?}, expected {expected}");
+        assert!(
+            result.as_ref().is_err_and(|why| why.contains(expected)),
+            "{result:?}, expected {expected}"
+        );
     }
 }

@@ -1,13 +1,16 @@
-//! Membership changes (thesis, chapter 4): whoever decides before a change and whoever decides after it have somebody in common.
+//! Membership changes (thesis, chapter 4): whoever decides before a change and whoever decides
+//! after it have somebody in common.
 //!
-//! Three rules ensure that, and each one is judged by itself, because it takes rare faults until a broken one loses data:
+//! Three rules ensure that, and each one is judged by itself, because it takes rare faults until a
+//! broken one loses data:
 //!
-//! * a leader begins a step only when it has committed an entry of its own term, so that it knows of all steps before;
+//! * a leader begins a step only when it has committed an entry of its own term, so that it knows
+//!   of all steps before;
 //! * and when the step before is committed;
 //! * any two quorums, one of the members before the step and one of those after it, share a member.
 //!
-//! A member that begins a new incarnation counts as another member, because it has forgotten its votes. So no incarnation may be
-//! given twice, though its member has left.
+//! A member that begins a new incarnation counts as another member, because it has forgotten its
+//! votes. So no incarnation may be given twice, though its member has left.
 //!
 //! A node that removes the end of its log acts by the members that the rest names.
 //! Not here: what a removed leader may do ([`super::stability`]).
@@ -33,15 +36,15 @@ pub struct Changes {
 #[derive(Clone, Debug)]
 struct Known {
     leads: bool,
-    /// The steps since the members were noted, if they were noted in the present role. Entries that were removed before it may have
-    /// named others, and several steps may come between two looks.
+    /// The steps since the members were noted, if they were noted in the present role. Entries that
+    /// were removed before it may have named others, and several steps may come between two looks.
     steps: Option<u32>,
     /// True if the node has committed anything in its present role.
     has_committed: bool,
     committed: u64,
     members: Configuration,
-    /// The members that the log names, with the indexes of their entries, as far as the judge has seen them. A step with several
-    /// entries shows only the last ones.
+    /// The members that the log names, with the indexes of their entries, as far as the judge has
+    /// seen them. A step with several entries shows only the last ones.
     named: Vec<(u64, Option<Configuration>)>,
     /// The last index after which the log was cut in this step.
     cut: Option<u64>,
@@ -53,8 +56,15 @@ impl Check<Fact<'_>, ()> for Changes {
         match fact {
             Fact::Observed(observation) => return self.observed(node, observation),
             Fact::Members(members) => return self.know_members(node, members),
-            Fact::Saved(header) if self.members_at(node, header.last.index.0).is_some_and(|named| *named != header.members) => {
-                let what = format!("has a snapshot up to {} that names other members than its log", header.last);
+            Fact::Saved(header)
+                if self
+                    .members_at(node, header.last.index.0)
+                    .is_some_and(|named| *named != header.members) =>
+            {
+                let what = format!(
+                    "has a snapshot up to {} that names other members than its log",
+                    header.last
+                );
                 return super::broken(Property::ElectionSafety, node, &what);
             }
             _ => {}
@@ -65,9 +75,17 @@ impl Check<Fact<'_>, ()> for Changes {
 
 impl Changes {
     pub fn new(nodes: u64) -> Self {
-        let members = Configuration::of_voters((1..=nodes.max(1)).map(NodeId)).expect("a cluster has nodes");
-        let known =
-            Known { leads: false, steps: None, has_committed: false, committed: 0, members, named: Vec::new(), cut: None };
+        let members =
+            Configuration::of_voters((1..=nodes.max(1)).map(NodeId)).expect("a cluster has nodes");
+        let known = Known {
+            leads: false,
+            steps: None,
+            has_committed: false,
+            committed: 0,
+            members,
+            named: Vec::new(),
+            cut: None,
+        };
         Self { nodes: (0..nodes).map(|_| known.clone()).collect() }
     }
 
@@ -80,9 +98,12 @@ impl Changes {
         let known = self.of(node)?;
         match *observation {
             Observation::RoleChanged { role, .. } => {
-                (known.leads, known.steps, known.has_committed) = (role == RoleKind::Leader, None, false);
+                (known.leads, known.steps, known.has_committed) =
+                    (role == RoleKind::Leader, None, false);
             }
-            Observation::Committed { index, .. } => (known.committed, known.has_committed) = (index.0, true),
+            Observation::Committed { index, .. } => {
+                (known.committed, known.has_committed) = (index.0, true)
+            }
             Observation::Truncated { last, .. } => {
                 known.named.retain(|(index, _)| *index <= last.0);
                 known.cut = Some(last.0);
@@ -99,13 +120,18 @@ impl Changes {
                 known.cut = None;
                 known.steps = known.steps.map(|steps| steps + 1);
                 if known.leads && !known.has_committed {
-                    let found =
-                        format!("node {node} changes the members at index {index}, and has committed nothing in its term");
+                    let found = format!(
+                        "node {node} changes the members at index {index}, and has committed \
+                         nothing in its term"
+                    );
                     return Some(Violation::new(Property::ElectionSafety, found));
                 }
-                return before.filter(|before| known.leads && *before > known.committed).map(|before| {
+                return before.filter(
+                    |before| known.leads && *before > known.committed
+                ).map(|before| {
                     let found = format!(
-                        "node {node} changes the members at index {index}, and its change at index {before} is not committed"
+                        "node {node} changes the members at index {index}, and its change at index \
+                         {before} is not committed"
                     );
                     Violation::new(Property::ElectionSafety, found)
                 });
@@ -133,7 +159,8 @@ impl Changes {
         match (known.named.last_mut(), cut) {
             (Some((index, Some(named))), Some(last)) if named != members => {
                 let found = format!(
-                    "node {node} has truncated its log after index {last}, and does not act by the members that index {index} names"
+                    "node {node} has truncated its log after index {last}, and does not act by the \
+                     members that index {index} names"
                 );
                 return Some(Violation::new(Property::ElectionSafety, found));
             }
@@ -147,13 +174,17 @@ impl Changes {
         let is_one_step = known.leads && steps == Some(1);
         let (latest, later) = (before.latest_incarnation(), members.latest_incarnation());
         if is_one_step && later < latest {
-            let found = format!("node {node} forgets that incarnation {latest} was given, as the latest one it knows {later}");
+            let found = format!(
+                "node {node} forgets that incarnation {latest} was given, as the latest one it \
+                 knows {later}"
+            );
             return Some(Violation::new(Property::ElectionSafety, found));
         }
         let apart = if is_one_step { apart(&before, members) } else { None };
         apart.map(|(one, other)| {
             let found = format!(
-                "node {node} changes the members so that {one:?} could decide by the old ones, and {other:?} by the new ones"
+                "node {node} changes the members so that {one:?} could decide by the old ones, and \
+                 {other:?} by the new ones"
             );
             Violation::new(Property::ElectionSafety, found)
         })
@@ -163,14 +194,29 @@ impl Changes {
 /// A quorum of the one configuration and one of the other that have no member in common.
 fn apart(before: &Configuration, after: &Configuration) -> Option<(Vec<u64>, Vec<u64>)> {
     let [old, new] = [before, after].map(sets);
-    let all: Vec<MemberId> = old.iter().chain(&new).flatten().copied().collect::<BTreeSet<MemberId>>().into_iter().collect();
-    let chosen = |choice: u64| (0..).zip(&all).filter(move |(bit, _)| choice >> bit & 1 == 1).map(|(_, life)| *life).collect();
+    let all: Vec<MemberId> = old
+        .iter()
+        .chain(&new)
+        .flatten()
+        .copied()
+        .collect::<BTreeSet<MemberId>>()
+        .into_iter()
+        .collect();
+    let chosen = |choice: u64| {
+        (0..)
+            .zip(&all)
+            .filter(move |(bit, _)| choice >> bit & 1 == 1)
+            .map(|(_, life)| *life)
+            .collect()
+    };
     let decides = |sets: &[Vec<MemberId>], nodes: &BTreeSet<MemberId>| {
-        sets.iter().all(|set| set.iter().filter(|life| nodes.contains(life)).count() * 2 > set.len())
+        sets.iter()
+            .all(|set| set.iter().filter(|life| nodes.contains(life)).count() * 2 > set.len())
     };
     let every = (1_u64 << all.len()) - 1;
     (0..=every).find_map(|choice| {
-        let (one, other): (BTreeSet<MemberId>, BTreeSet<MemberId>) = (chosen(choice), chosen(every & !choice));
+        let (one, other): (BTreeSet<MemberId>, BTreeSet<MemberId>) =
+            (chosen(choice), chosen(every & !choice));
         let ids = |nodes: &BTreeSet<MemberId>| nodes.iter().map(|(node, _)| node.0).collect();
         (decides(&old, &one) && decides(&new, &other)).then(|| (ids(&one), ids(&other)))
     })
@@ -178,8 +224,13 @@ fn apart(before: &Configuration, after: &Configuration) -> Option<(Vec<u64>, Vec
 
 /// The sets of voters of which each needs a majority.
 fn sets(members: &Configuration) -> Vec<Vec<MemberId>> {
-    let lives = |nodes: &[NodeId]| nodes.iter().map(|node| (*node, members.incarnation(*node))).collect();
-    [members.voters(), members.outgoing()].into_iter().filter(|set| !set.is_empty()).map(lives).collect()
+    let lives =
+        |nodes: &[NodeId]| nodes.iter().map(|node| (*node, members.incarnation(*node))).collect();
+    [members.voters(), members.outgoing()]
+        .into_iter()
+        .filter(|set| !set.is_empty())
+        .map(lives)
+        .collect()
 }
 
 #[cfg(test)]
@@ -195,40 +246,65 @@ mod tests {
 
     fn leader() -> Changes {
         let mut changes = Changes::new(4);
-        assert_eq!(changes.observed(1, &Observation::RoleChanged { term: Term(1), role: RoleKind::Leader }), None);
+        assert_eq!(
+            changes
+                .observed(1, &Observation::RoleChanged { term: Term(1), role: RoleKind::Leader }),
+            None
+        );
         assert_eq!(changes.know_members(1, &voters(&[1, 2, 3, 4])), None);
-        assert_eq!(changes.observed(1, &Observation::Committed { term: Term(1), index: LogIndex(1) }), None);
+        assert_eq!(
+            changes.observed(1, &Observation::Committed { term: Term(1), index: LogIndex(1) }),
+            None
+        );
         changes
     }
 
     fn step(changes: &mut Changes, node: u64, members: &Configuration) -> Option<Box<Violation>> {
-        let changed = Observation::MembersChanged { index: LogIndex(5), is_joint: members.is_joint() };
+        let changed =
+            Observation::MembersChanged { index: LogIndex(5), is_joint: members.is_joint() };
         changes.observed(node, &changed).or_else(|| changes.know_members(node, members))
     }
 
     #[test]
     fn quorums_of_neighbours_overlap() {
-        let joint = Configuration::from_parts([1, 2, 5].map(NodeId), [1, 2, 3, 4].map(NodeId), []).expect("two sets");
-        for (members, holds) in [(voters(&[1, 2, 3]), true), (joint, true), (voters(&[1, 2, 5]), false), (voters(&[5, 6]), false)]
-        {
+        let joint = Configuration::from_parts([1, 2, 5].map(NodeId), [1, 2, 3, 4].map(NodeId), [])
+            .expect("two sets");
+        for (members, holds) in [
+            (voters(&[1, 2, 3]), true),
+            (joint, true),
+            (voters(&[1, 2, 5]), false),
+            (voters(&[5, 6]), false),
+        ] {
             assert_eq!(step(&mut leader(), 1, &members).is_none(), holds, "{members:?}");
-            assert_eq!(step(&mut Changes::new(4), 1, &members), None, "a follower takes several steps at once");
+            assert_eq!(
+                step(&mut Changes::new(4), 1, &members),
+                None,
+                "a follower takes several steps at once"
+            );
         }
         let renewed = |ids: &[u64]| {
-            let change = ids.iter().fold(Change::default(), |change, node| change.renewed(NodeId(*node)));
+            let change =
+                ids.iter().fold(Change::default(), |change, node| change.renewed(NodeId(*node)));
             change.apply_to(&voters(&[1, 2, 3, 4])).expect("members")
         };
-        assert!(step(&mut leader(), 1, &renewed(&[3, 4])).is_some(), "they have forgotten their votes");
+        assert!(
+            step(&mut leader(), 1, &renewed(&[3, 4])).is_some(),
+            "they have forgotten their votes"
+        );
     }
 
     #[test]
     fn an_incarnation_stays_given_when_its_member_leaves() {
-        let renewed = Change::default().renewed(NodeId(4)).apply_to(&voters(&[1, 2, 3, 4])).expect("members");
+        let renewed =
+            Change::default().renewed(NodeId(4)).apply_to(&voters(&[1, 2, 3, 4])).expect("members");
         let left = Change::default().without(NodeId(4)).apply_to(&renewed).expect("members");
         for (next, holds) in [(left, true), (voters(&[1, 2, 3]), false)] {
             let mut changes = leader();
             assert_eq!(step(&mut changes, 1, &renewed), None);
-            assert_eq!(changes.observed(1, &Observation::Committed { term: Term(1), index: LogIndex(5) }), None);
+            assert_eq!(
+                changes.observed(1, &Observation::Committed { term: Term(1), index: LogIndex(5) }),
+                None
+            );
             assert_eq!(step(&mut changes, 1, &next).is_none(), holds, "{next:?}");
         }
     }
@@ -238,26 +314,47 @@ mod tests {
         let cut = |last| Observation::Truncated { last: LogIndex(last), from: LogIndex(last + 1) };
         let mut changes = Changes::new(4);
         for (index, members) in [(5, voters(&[1, 2, 3])), (8, voters(&[1, 2]))] {
-            assert_eq!(changes.observed(2, &Observation::MembersChanged { index: LogIndex(index), is_joint: false }), None);
+            assert_eq!(
+                changes.observed(
+                    2,
+                    &Observation::MembersChanged { index: LogIndex(index), is_joint: false }
+                ),
+                None
+            );
             assert_eq!(changes.know_members(2, &members), None);
         }
         changes.observed(2, &cut(7));
         assert!(changes.clone().know_members(2, &voters(&[1, 2])).is_some());
         assert_eq!(changes.know_members(2, &voters(&[1, 2, 3])), None);
         changes.observed(2, &cut(4));
-        assert_eq!(changes.know_members(2, &voters(&[1, 2, 3, 4])), None, "the judge has not seen them");
+        assert_eq!(
+            changes.know_members(2, &voters(&[1, 2, 3, 4])),
+            None,
+            "the judge has not seen them"
+        );
     }
 
     #[test]
     fn a_step_waits_for_the_one_before() {
         let mut changes = leader();
-        let changed = |index| Observation::MembersChanged { index: LogIndex(index), is_joint: false };
+        let changed =
+            |index| Observation::MembersChanged { index: LogIndex(index), is_joint: false };
         assert_eq!(changes.observed(1, &changed(5)), None);
         assert!(changes.clone().observed(1, &changed(6)).is_some());
-        assert_eq!(changes.observed(1, &Observation::Committed { term: Term(1), index: LogIndex(5) }), None);
+        assert_eq!(
+            changes.observed(1, &Observation::Committed { term: Term(1), index: LogIndex(5) }),
+            None
+        );
         assert_eq!(changes.observed(1, &changed(6)), None);
-        assert_eq!(changes.observed(1, &Observation::Committed { term: Term(1), index: LogIndex(6) }), None);
-        assert_eq!(changes.observed(1, &Observation::RoleChanged { term: Term(2), role: RoleKind::Leader }), None);
+        assert_eq!(
+            changes.observed(1, &Observation::Committed { term: Term(1), index: LogIndex(6) }),
+            None
+        );
+        assert_eq!(
+            changes
+                .observed(1, &Observation::RoleChanged { term: Term(2), role: RoleKind::Leader }),
+            None
+        );
         assert!(changes.observed(1, &changed(7)).is_some(), "it may not know of all steps");
     }
 }

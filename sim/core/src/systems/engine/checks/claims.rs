@@ -1,7 +1,9 @@
-//! Translates messages, refusals and answers into claims. The checkers compare these with what they know of the nodes.
+//! Translates messages, refusals and answers into claims. The checkers compare these with what they
+//! know of the nodes.
 //!
 //! # Refusals
-//! All members are honest, so some refusals must not occur. A defence hides their harm, and a retry hides the defence.
+//! All members are honest, so some refusals must not occur. A defence hides their harm, and a retry
+//! hides the defence.
 //!
 //! | refusal | can honest members cause it? |
 //! | --- | --- |
@@ -15,8 +17,9 @@
 //! | `StaleTerm`, `StaleSession` | Yes, by a message that was late, repeated or overtaken. |
 //! | `LeaderIsAlive`, `JustStarted` | Yes. A partition, a slow clock or a restart is enough. |
 //!
-//! Disks that lie or lose data change nothing here. A node without its promised data stays out, and the atlas prevents all
-//! losses that a node cannot notice. Not here: the comparison (`squall_checkers::raft`, `honesty`).
+//! Disks that lie or lose data change nothing here. A node without its promised data stays out, and
+//! the atlas prevents all losses that a node cannot notice. Not here: the comparison
+//! (`squall_checkers::raft`, `honesty`).
 
 use squall_checkers::raft::{Claim, Refusal as Why};
 use squall_checkers::violation::Violation;
@@ -27,7 +30,8 @@ use squall_raft::observation::{Observation, Refusal};
 use super::{At, Check, Fact, Known};
 use crate::fault_model::checks::{changed_member, impostor};
 
-/// The last message that any running node has taken. All that it leads to, such as its refusal, comes before the next message.
+/// The last message that any running node has taken. All that it leads to, such as its refusal,
+/// comes before the next message.
 #[derive(Clone, Copy, Debug)]
 struct Taken {
     /// The time and the number of the event.
@@ -57,13 +61,18 @@ impl Taken {
     #[cold]
     fn refused(&self, reason: Refusal) -> Option<Claim> {
         let why = match reason {
-            Refusal::WrongCluster | Refusal::WrongReceiver | Refusal::UnknownSender | Refusal::Absurd | Refusal::Malformed => {
-                Why::Impossible
-            }
+            Refusal::WrongCluster
+            | Refusal::WrongReceiver
+            | Refusal::UnknownSender
+            | Refusal::Absurd
+            | Refusal::Malformed => Why::Impossible,
             Refusal::Unasked if self.is_vote => Why::Impossible,
             Refusal::Unasked | Refusal::NotLeader => Why::ForTheLeader,
             Refusal::ContradictsCommitted => Why::ContradictsCommitted,
-            Refusal::StaleTerm | Refusal::StaleSession | Refusal::LeaderIsAlive | Refusal::JustStarted => return None,
+            Refusal::StaleTerm
+            | Refusal::StaleSession
+            | Refusal::LeaderIsAlive
+            | Refusal::JustStarted => return None,
         };
         let Self { by: node, from, term, kind: what, .. } = *self;
         Some(Claim::Refused { node, from, term, what, why })
@@ -76,21 +85,36 @@ pub struct Claims(Option<Taken>);
 
 impl Check<Fact<'_>, Known<'_>> for Claims {
     #[inline(always)] // The caller knows the kind of the fact, so a single arm remains.
-    fn judge(&mut self, at @ At { node, .. }: At, fact: Fact<'_>, known: &Known<'_>) -> Option<Box<Violation>> {
+    fn judge(
+        &mut self,
+        at @ At { node, .. }: At,
+        fact: Fact<'_>,
+        known: &Known<'_>,
+    ) -> Option<Box<Violation>> {
         let is_impostor = |taken: &Taken| impostor(known.sight, taken.by);
         let ((ns, event), claim) = match fact {
             Fact::Sent { message, .. } => ((at.ns, at.event), of_message(node, message)?),
             Fact::Replied { reply, .. } => ((at.ns, at.event), of_reply(node, reply)?),
             // A node that was refused drops all messages while it notes that on its disk.
-            Fact::Arrived => self.0.take().filter(|taken| !is_impostor(taken)).map(|taken| (taken.at, taken.handled()))?,
+            Fact::Arrived => self
+                .0
+                .take()
+                .filter(|taken| !is_impostor(taken))
+                .map(|taken| (taken.at, taken.handled()))?,
             Fact::Observed(&Observation::Refused { reason }) => {
                 let taken = self.0.take()?;
                 let is_of_earlier_life = known.nodes.has_regrouped
                     && matches!(reason, Refusal::WrongReceiver | Refusal::UnknownSender)
-                    && changed_member(known.sight, if reason == Refusal::WrongReceiver { taken.by } else { taken.from });
+                    && changed_member(
+                        known.sight,
+                        if reason == Refusal::WrongReceiver { taken.by } else { taken.from },
+                    );
                 // An older copy of a folder does not know what the real member has asked for.
                 let has_forgotten = reason == Refusal::Unasked && is_impostor(&taken);
-                ((at.ns, at.event), taken.refused(reason).filter(|_| !is_of_earlier_life && !has_forgotten)?)
+                (
+                    (at.ns, at.event),
+                    taken.refused(reason).filter(|_| !is_of_earlier_life && !has_forgotten)?,
+                )
             }
             Fact::Took { from, message, .. } => {
                 self.0 = Some(Taken::new((at.ns, at.event), node, from, message));
@@ -121,12 +145,19 @@ fn of_message(node: u64, message: &Message) -> Option<Claim> {
             let (hint_term, hint_index) = (hint.term.0, hint.index.0);
             Some(Claim::LogsDiffer { node, to, term, index: prev.0, hint_term, hint_index })
         }
-        Body::RequestPreVote { last, .. } => {
-            Some(Claim::PreVoteRequest { node, to, last_term: last.term.0, last_index: last.index.0 })
-        }
-        Body::RequestVote { last } | Body::RequestHandedVote { last } => {
-            Some(Claim::VoteRequest { node, to, term, last_term: last.term.0, last_index: last.index.0 })
-        }
+        Body::RequestPreVote { last, .. } => Some(Claim::PreVoteRequest {
+            node,
+            to,
+            last_term: last.term.0,
+            last_index: last.index.0,
+        }),
+        Body::RequestVote { last } | Body::RequestHandedVote { last } => Some(Claim::VoteRequest {
+            node,
+            to,
+            term,
+            last_term: last.term.0,
+            last_index: last.index.0,
+        }),
         Body::Vote { granted } => granted.then_some(Claim::VoteGranted { node, to, term }),
         // A pre-vote binds nobody, and a forwarded command says nothing about its sender.
         Body::PreVote { .. } | Body::Forward { .. } => None,
@@ -136,7 +167,10 @@ fn of_message(node: u64, message: &Message) -> Option<Claim> {
         Body::RequestEntries { .. } | Body::Entries { .. } | Body::TakeOver {} => None,
         // The answers to the readers are judged.
         Body::RequestReadIndex { .. } | Body::ReadIndex { .. } => None,
-        _ => unreachable!("found `{}`, expected a kind of message that the judge knows", message.body.kind()),
+        _ => unreachable!(
+            "found `{}`, expected a kind of message that the judge knows",
+            message.body.kind()
+        ),
     }
 }
 
@@ -148,9 +182,16 @@ fn of_reply(node: u64, reply: &Reply) -> Option<Claim> {
         Reply::Registered { session } => Some(Claim::Answered { node, applied: session.0, due: 0 }),
         // The check of reads knows the entry that this answer must reflect.
         Reply::Answered { .. } => None,
-        Reply::Refused(_) | Reply::Unknown | Reply::SessionExpired | Reply::Forgotten | Reply::Campaigning => None,
+        Reply::Refused(_)
+        | Reply::Unknown
+        | Reply::SessionExpired
+        | Reply::Forgotten
+        | Reply::Campaigning => None,
         // An operator's answers say nothing about an entry that clients see.
-        Reply::SnapshotTaken { .. } | Reply::NothingNew { .. } | Reply::Changed { .. } | Reply::NotChanged(_) => None,
+        Reply::SnapshotTaken { .. }
+        | Reply::NothingNew { .. }
+        | Reply::Changed { .. }
+        | Reply::NotChanged(_) => None,
         Reply::HandedOver { .. } | Reply::NotHandedOver(_) | Reply::Members { .. } => None,
         other => unreachable!("found {other:?}, expected an answer that the judge knows"),
     }
@@ -174,11 +215,15 @@ mod tests {
     #[test]
     fn only_refusals_that_are_not_about_lateness_are_claims() {
         let answer = taken(Body::Appended { matched: LogIndex(7) });
-        let refused = |why| Some(Claim::Refused { node: 2, from: 3, term: 4, what: "appended", why });
+        let refused =
+            |why| Some(Claim::Refused { node: 2, from: 3, term: 4, what: "appended", why });
         assert_eq!(answer.refused(Refusal::Malformed), refused(Why::Impossible));
         assert_eq!(answer.refused(Refusal::Unasked), refused(Why::ForTheLeader));
         assert_eq!(answer.refused(Refusal::StaleTerm), None);
         let vote = taken(Body::Vote { granted: true }).refused(Refusal::Unasked);
-        assert_eq!(vote, Some(Claim::Refused { node: 2, from: 3, term: 4, what: "vote", why: Why::Impossible }));
+        assert_eq!(
+            vote,
+            Some(Claim::Refused { node: 2, from: 3, term: 4, what: "vote", why: Why::Impossible })
+        );
     }
 }

@@ -1,7 +1,9 @@
-//! A refusal tells a client that its command has no effect. Only a node that has not taken the command on can know that.
+//! A refusal tells a client that its command has no effect. Only a node that has not taken the
+//! command on can know that.
 //!
-//! So a refusal comes at once, and a command takes effect only if some copy of it was not refused. Clients repeat a refused command
-//! under the same number, which would hide a false refusal. Not here: reads, which may be refused at any time ([`super::reads`]).
+//! So a refusal comes at once, and a command takes effect only if some copy of it was not refused.
+//! Clients repeat a refused command under the same number, which would hide a false refusal. Not
+//! here: reads, which may be refused at any time ([`super::reads`]).
 
 use std::collections::BTreeSet;
 
@@ -31,12 +33,22 @@ pub struct Commands {
 
 impl Check<Fact<'_>, Known<'_>> for Commands {
     #[inline(always)] // The caller knows the kind of the fact, so a single arm remains.
-    fn judge(&mut self, At { ns, node, .. }: At, fact: Fact<'_>, _: &Known<'_>) -> Option<Box<Violation>> {
+    fn judge(
+        &mut self,
+        At { ns, node, .. }: At,
+        fact: Fact<'_>,
+        _: &Known<'_>,
+    ) -> Option<Box<Violation>> {
         match fact {
-            Fact::Asked { by: (client, handle), request: Request::Command { session, sequence, .. } } => {
+            Fact::Asked {
+                by: (client, handle),
+                request: Request::Command { session, sequence, .. },
+            } => {
                 self.took(ns, (node, client, handle), (*session, *sequence));
             }
-            Fact::Replied { to: (client, handle), reply } => return self.answered(ns, (node, client, handle), reply),
+            Fact::Replied { to: (client, handle), reply } => {
+                return self.answered(ns, (node, client, handle), reply);
+            }
             Fact::AppliedFirst { command, .. } => return self.applied(node, command?),
             Fact::Ended => self.ended(node),
             _ => {}
@@ -46,14 +58,25 @@ impl Check<Fact<'_>, Known<'_>> for Commands {
 }
 
 impl Commands {
-    /// Records a command. One without a handle of its own gets no answer that could be told from others.
+    /// Records a command. One without a handle of its own gets no answer that could be told from
+    /// others.
     fn took(&mut self, at_ns: u64, asked @ (.., handle): Asked, number: Number) {
         self.are_shown = true;
-        if handle.0 > 0 { self.waiting.push((asked, number, at_ns)) } else { _ = self.uncertain.insert(number) }
+        if handle.0 > 0 {
+            self.waiting.push((asked, number, at_ns))
+        } else {
+            _ = self.uncertain.insert(number)
+        }
     }
 
-    /// Judges an answer. A refusal counts for the newest copy of its request, and any other answer for the oldest.
-    fn answered(&mut self, at_ns: u64, asked @ (node, ..): Asked, reply: &Reply) -> Option<Box<Violation>> {
+    /// Judges an answer. A refusal counts for the newest copy of its request, and any other answer
+    /// for the oldest.
+    fn answered(
+        &mut self,
+        at_ns: u64,
+        asked @ (node, ..): Asked,
+        reply: &Reply,
+    ) -> Option<Box<Violation>> {
         let is_refusal = matches!(reply, Reply::Refused(_));
         let mut copies = (0..self.waiting.len()).filter(|at| self.waiting[*at].0 == asked);
         let at = if is_refusal { copies.next_back() } else { copies.next() }?;
@@ -62,22 +85,35 @@ impl Commands {
             self.uncertain.insert(number);
         }
         if is_refusal && took_ns < at_ns {
-            return broken(Property::ExactlyOnce, node, &format!("refuses a command that it took on at {took_ns} ns"));
+            return broken(
+                Property::ExactlyOnce,
+                node,
+                &format!("refuses a command that it took on at {took_ns} ns"),
+            );
         }
         None
     }
 
     /// Judges a command that takes effect, at the first node that applies it.
     fn applied(&self, node: u64, number @ (session, sequence): Number) -> Option<Box<Violation>> {
-        if !self.are_shown || self.waiting.iter().any(|(_, other, _)| *other == number) || self.uncertain.contains(&number) {
+        if !self.are_shown
+            || self.waiting.iter().any(|(_, other, _)| *other == number)
+            || self.uncertain.contains(&number)
+        {
             return None;
         }
-        broken(Property::ExactlyOnce, node, &format!("applies command {sequence} of session {}, which was refused", session.0))
+        broken(
+            Property::ExactlyOnce,
+            node,
+            &format!("applies command {sequence} of session {}, which was refused", session.0),
+        )
     }
 
     /// Gives up the commands of a process that ended.
     fn ended(&mut self, node: u64) {
-        self.uncertain.extend(self.waiting.extract_if(.., |((of, ..), ..)| *of == node).map(|(_, number, _)| number));
+        self.uncertain.extend(
+            self.waiting.extract_if(.., |((of, ..), ..)| *of == node).map(|(_, number, _)| number),
+        );
     }
 }
 

@@ -1,11 +1,14 @@
 //! The rules of purges:
 //!
-//! * A node with a sound disk keeps `trailing_entries` beside its snapshot. Otherwise a follower needs a whole snapshot for a short
-//!   gap.
-//! * A witness with a sound disk keeps the entries that a quorum's replicas may all lack. That is judged until the members change.
-//! * A node repeats a snapshot only after a disk error or a report of damage. The next command would end such a loop.
+//! * A node with a sound disk keeps `trailing_entries` beside its snapshot. Otherwise a follower
+//!   needs a whole snapshot for a short gap.
+//! * A witness with a sound disk keeps the entries that a quorum's replicas may all lack. That is
+//!   judged until the members change.
+//! * A node repeats a snapshot only after a disk error or a report of damage. The next command
+//!   would end such a loop.
 //! * A node removes no segment that it is reading. Few disks let the removal overtake the read.
-//! * A node never says that it lacks an entry that it has purged. A candidate would take that entry for uncommitted.
+//! * A node never says that it lacks an entry that it has purged. A candidate would take that entry
+//!   for uncommitted.
 //!
 //! Not here: a log that is purged too little (`systems::engine::audits`).
 
@@ -35,7 +38,8 @@ pub struct Compaction {
     has_period_bytes: bool,
     /// The last snapshot of any node: the node, the time, and the last index.
     taken: (u64, u64, u64),
-    /// The last index of each node's newest snapshot, and how often it was repeated without a new reason.
+    /// The last index of each node's newest snapshot, and how often it was repeated without a new
+    /// reason.
     repeats: BTreeMap<u64, (u64, u32)>,
     /// The last index that each node has purged in its present boot.
     heads: BTreeMap<u64, u64>,
@@ -43,8 +47,8 @@ pub struct Compaction {
     asked: BTreeSet<(u64, LogId)>,
     /// Nodes, and files that they are reading.
     reads: Vec<(u64, FileName)>,
-    /// For each replica, the last index that it has named as stored or committed. Empty without witnesses, and once the members have
-    /// changed.
+    /// For each replica, the last index that it has named as stored or committed. Empty without
+    /// witnesses, and once the members have changed.
     stored: Vec<u64>,
     /// The replicas that must have an entry, so that every quorum has one of them.
     holders: usize,
@@ -52,16 +56,26 @@ pub struct Compaction {
 
 impl Check<Fact<'_>, Known<'_>> for Compaction {
     #[inline(always)] // The caller knows the kind of the fact, so a single arm remains.
-    fn judge(&mut self, At { ns, node, .. }: At, fact: Fact<'_>, known: &Known<'_>) -> Option<Box<Violation>> {
+    fn judge(
+        &mut self,
+        At { ns, node, .. }: At,
+        fact: Fact<'_>,
+        known: &Known<'_>,
+    ) -> Option<Box<Violation>> {
         match fact {
             Fact::Sent { message, .. } => return self.sent(node, message),
             Fact::Took { message, .. } => self.took(node, message),
-            Fact::Observed(Observation::SnapshotTaken { last }) => return self.taken(ns, node, last.index.0),
+            Fact::Observed(Observation::SnapshotTaken { last }) => {
+                return self.taken(ns, node, last.index.0);
+            }
             Fact::Observed(Observation::StatePersisted { last }) => {
-                self.taken = if self.has_period_bytes { (0, 0, 0) } else { (node, ns, last.index.0) };
+                self.taken =
+                    if self.has_period_bytes { (0, 0, 0) } else { (node, ns, last.index.0) };
             }
             Fact::Observed(Observation::Purged { through }) => {
-                return self.purged(ns, node, through.0).filter(|_| !faulty_disk(known.sight, node));
+                return self
+                    .purged(ns, node, through.0)
+                    .filter(|_| !faulty_disk(known.sight, node));
             }
             Fact::DiskBegan(what) => return self.disk_began(node, what),
             Fact::DiskEnded { what, .. } => self.disk_ended(node, what),
@@ -83,7 +97,10 @@ impl Compaction {
             heads: BTreeMap::new(),
             asked: BTreeSet::new(),
             reads: Vec::new(),
-            stored: (0..settings::replicas(plan)).filter(|_| plan.engine.witnesses > 0).map(|_| 0).collect(),
+            stored: (0..settings::replicas(plan))
+                .filter(|_| plan.engine.witnesses > 0)
+                .map(|_| 0)
+                .collect(),
             holders: usize::try_from(plan.nodes.div_ceil(2)).unwrap_or_default(),
         }
     }
@@ -94,7 +111,10 @@ impl Compaction {
         let (before, times) = self.repeats.entry(node).or_default();
         *times = if std::mem::replace(before, last) == last { *times + 1 } else { 0 };
         (*times > REPEATS_MAX).then(|| {
-            Violation::new(Property::Bounded, format!("node {node} takes the snapshot up to index {last} again and again"))
+            Violation::new(
+                Property::Bounded,
+                format!("node {node} takes the snapshot up to index {last} again and again"),
+            )
         })
     }
 
@@ -119,7 +139,9 @@ impl Compaction {
     #[inline]
     fn sent(&mut self, node: u64, message: &Message) -> Option<Box<Violation>> {
         match message.body {
-            Body::Appended { matched: index } | Body::HeartbeatAck { matched: index, .. } | Body::Heartbeat { commit: index } => {
+            Body::Appended { matched: index }
+            | Body::HeartbeatAck { matched: index, .. }
+            | Body::Heartbeat { commit: index } => {
                 let stored = self.stored.get_mut(position(node))?;
                 *stored = index.0.max(*stored);
                 None
@@ -130,11 +152,13 @@ impl Compaction {
                 }
                 None
             }
-            Body::Entries { first, lacks: true, .. } if !self.asked.contains(&(node, first)) => broken(
-                Property::AcknowledgedDurable,
-                node,
-                &format!("says that it lacks entry {first}, and has purged that index"),
-            ),
+            Body::Entries { first, lacks: true, .. } if !self.asked.contains(&(node, first)) => {
+                broken(
+                    Property::AcknowledgedDurable,
+                    node,
+                    &format!("says that it lacks entry {first}, and has purged that index"),
+                )
+            }
             _ => None,
         }
     }
@@ -144,8 +168,14 @@ impl Compaction {
     fn disk_began(&mut self, node: u64, what: &DiskOp) -> Option<Box<Violation>> {
         match what {
             DiskOp::Read { file, .. } => self.reads.push((node, file.clone())),
-            DiskOp::Remove { file } if self.read_of(node, file).is_some() && SegmentId::parse(file).is_some() => {
-                return broken(Property::Recoverability, node, &format!("removes {}, and is reading it", file.0));
+            DiskOp::Remove { file }
+                if self.read_of(node, file).is_some() && SegmentId::parse(file).is_some() =>
+            {
+                return broken(
+                    Property::Recoverability,
+                    node,
+                    &format!("removes {}, and is reading it", file.0),
+                );
             }
             _ => {}
         }
@@ -181,11 +211,16 @@ impl Compaction {
         let is_witness = !self.stored.is_empty() && position(node) >= self.stored.len();
         let holders = self.stored.iter().filter(|stored| **stored >= through).count();
         if (by, taken_ns) == (node, at_ns) && is_witness && holders < self.holders {
-            let found = format!("is a witness, and purges index {through}, which only {holders} of the replicas have");
+            let found = format!(
+                "is a witness, and purges index {through}, which only {holders} of the replicas \
+                 have"
+            );
             return broken(Property::AcknowledgedDurable, node, &found);
         }
         ((by, taken_ns) == (node, at_ns) && kept < expected).then(|| {
-            let found = format!("node {node} keeps {kept} entries that its snapshot covers, expected {expected}");
+            let found = format!(
+                "node {node} keeps {kept} entries that its snapshot covers, expected {expected}"
+            );
             Violation::new(Property::Bounded, found)
         })
     }

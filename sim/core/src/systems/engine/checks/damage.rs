@@ -1,11 +1,14 @@
 //! The rules for a node that starts with a damaged entry which is not committed yet:
 //!
 //! * It does not acknowledge the entry. Its leader would commit it with one copy too few.
-//! * It does not say that it lacks the entry. It may have acknowledged it before, and a candidate would remove it.
+//! * It does not say that it lacks the entry. It may have acknowledged it before, and a candidate
+//!   would remove it.
 //!
-//! If a damaged entry names members, committed or not, the node knows that it may act by the wrong ones.
+//! If a damaged entry names members, committed or not, the node knows that it may act by the wrong
+//! ones.
 //!
-//! Each does harm only if more disks fail. Not here: whether a node reports its damage (`systems::engine::starts`).
+//! Each does harm only if more disks fail. Not here: whether a node reports its damage
+//! (`systems::engine::starts`).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,12 +30,21 @@ pub struct Damage {
 
 impl Check<Fact<'_>, Known<'_>> for Damage {
     #[inline(always)] // The caller knows the kind of the fact, so a single arm remains.
-    fn judge(&mut self, At { node, .. }: At, fact: Fact<'_>, known: &Known<'_>) -> Option<Box<Violation>> {
+    fn judge(
+        &mut self,
+        At { node, .. }: At,
+        fact: Fact<'_>,
+        known: &Known<'_>,
+    ) -> Option<Box<Violation>> {
         match fact {
-            Fact::Sent { message, .. } => return self.sent(node, message, known.raft.last_committed()),
+            Fact::Sent { message, .. } => {
+                return self.sent(node, message, known.raft.last_committed());
+            }
             Fact::Observed(observation) => self.observed(node, observation),
             Fact::NamesMembers(id) => _ = self.members.insert(id),
-            Fact::Lacks { lost, doubts_members } => return self.started(node, lost.to_vec(), doubts_members),
+            Fact::Lacks { lost, doubts_members } => {
+                return self.started(node, lost.to_vec(), doubts_members);
+            }
             _ => {}
         }
         None
@@ -41,10 +53,20 @@ impl Check<Fact<'_>, Known<'_>> for Damage {
 
 impl Damage {
     /// Judges a node that has started with these damaged entries.
-    fn started(&mut self, node: u64, lost: Vec<LogId>, doubts_members: bool) -> Option<Box<Violation>> {
-        let overlooked = lost.iter().copied().find(|id| !doubts_members && self.members.contains(id));
+    fn started(
+        &mut self,
+        node: u64,
+        lost: Vec<LogId>,
+        doubts_members: bool,
+    ) -> Option<Box<Violation>> {
+        let overlooked =
+            lost.iter().copied().find(|id| !doubts_members && self.members.contains(id));
         self.lost.extend((!lost.is_empty()).then_some((node, lost)));
-        broken(Property::ElectionSafety, node, &format!("is sure of its members, and entry {} with them is damaged", overlooked?))
+        broken(
+            Property::ElectionSafety,
+            node,
+            &format!("is sure of its members, and entry {} with them is damaged", overlooked?),
+        )
     }
 
     /// Forgets entries that are repaired or gone.
@@ -53,7 +75,9 @@ impl Damage {
         match *observation {
             Observation::Mended { id } => lost.retain(|lost| *lost != id),
             Observation::Truncated { last, .. } => lost.retain(|lost| lost.index <= last),
-            Observation::Recovered { .. } | Observation::LogReplaced { .. } | Observation::Repaired { .. } => lost.clear(),
+            Observation::Recovered { .. }
+            | Observation::LogReplaced { .. }
+            | Observation::Repaired { .. } => lost.clear(),
             _ => {}
         }
     }
@@ -63,10 +87,16 @@ impl Damage {
     fn sent(&self, node: u64, message: &Message, committed: u64) -> Option<Box<Violation>> {
         let mut lost = self.lost.get(&node)?.iter().filter(|id| id.index.0 > committed);
         let (says, id) = match (&message.body, message.body.promise()) {
-            (Body::Entries { first, lacks: true, .. }, _) => ("says that it lacks", lost.find(|id| *id == first)?),
+            (Body::Entries { first, lacks: true, .. }, _) => {
+                ("says that it lacks", lost.find(|id| *id == first)?)
+            }
             (_, Promise::Log(matched)) => ("acknowledges", lost.find(|id| id.index <= matched)?),
             _ => return None,
         };
-        broken(Property::AcknowledgedDurable, node, &format!("{says} entry {id}, which is damaged in its log"))
+        broken(
+            Property::AcknowledgedDurable,
+            node,
+            &format!("{says} entry {id}, which is damaged in its log"),
+        )
     }
 }

@@ -1,4 +1,5 @@
-//! The rules of elections and leases that only rare timings turn into harm. Each one is judged by itself:
+//! The rules of elections and leases that only rare timings turn into harm. Each one is judged by
+//! itself:
 //!
 //! | step | condition |
 //! | --- | --- |
@@ -10,7 +11,8 @@
 //! | a node grants a pre-vote, or a vote that is not handed over | It has not restarted for the shortest election timeout. |
 //! | a leader reads by lease | It has told nobody to take over, and nobody leads a later term. |
 //!
-//! Majorities are judged until the members first change. Spans allow for clocks as in [`super::stability`].
+//! Majorities are judged until the members first change. Spans allow for clocks as in
+//! [`super::stability`].
 //! Not here: needless elections beside a leader that works (`stability`).
 
 use squall_checkers::violation::{Property, Violation};
@@ -54,12 +56,19 @@ struct Voter {
 
 impl Check<Fact<'_>, Known<'_>> for Elections {
     #[inline(always)] // The caller knows the kind of the fact, so a single arm remains.
-    fn judge(&mut self, At { ns, node, .. }: At, fact: Fact<'_>, known: &Known<'_>) -> Option<Box<Violation>> {
+    fn judge(
+        &mut self,
+        At { ns, node, .. }: At,
+        fact: Fact<'_>,
+        known: &Known<'_>,
+    ) -> Option<Box<Violation>> {
         match fact {
             Fact::Sent { message, .. } => return self.sent(ns, node, message),
             Fact::Took { from, term, message } => self.took(ns, node, term, from, message),
             Fact::Observed(observation @ Observation::ReadByLease { .. }) => {
-                return self.observed(ns, node, observation).or_else(|| outlasted_lease(node, &known.sight.cluster));
+                return self
+                    .observed(ns, node, observation)
+                    .or_else(|| outlasted_lease(node, &known.sight.cluster));
             }
             Fact::Observed(observation) => return self.observed(ns, node, observation),
             Fact::Restarted => self.restarted(ns, node),
@@ -84,7 +93,8 @@ impl Elections {
     /// Notes that a node takes part again. It may have forgotten a leader that relies on it.
     fn restarted(&mut self, at_ns: u64, node: u64) {
         let Some(voter) = self.voters.get_mut(position(node)) else { return };
-        *voter = Voter { grants_from_ns: at_ns + shortest(self.timeout_min_ns), ..Voter::default() };
+        *voter =
+            Voter { grants_from_ns: at_ns + shortest(self.timeout_min_ns), ..Voter::default() };
     }
 
     /// Forgets all times of a node that was paused, or whose clock has jumped.
@@ -100,7 +110,9 @@ impl Elections {
         let round = (message.envelope.term.0, message.envelope.round);
         match message.body {
             _ if round.0 < term => {}
-            Body::Append { .. } | Body::Snapshot { .. } => voter.waits_until_ns = at_ns + shortest(self.timeout_min_ns),
+            Body::Append { .. } | Body::Snapshot { .. } => {
+                voter.waits_until_ns = at_ns + shortest(self.timeout_min_ns)
+            }
             Body::Heartbeat { .. } => {
                 voter.waits_until_ns = at_ns + shortest(self.timeout_min_ns);
                 voter.rounds[0] = voter.rounds[0].max(round);
@@ -108,7 +120,9 @@ impl Elections {
             Body::TakeOver {} => voter.rounds[1] = round,
             Body::RequestVote { .. } => voter.is_asked_by_successor = false,
             Body::RequestHandedVote { .. } => voter.is_asked_by_successor = true,
-            Body::PreVote { proposed, granted: true } if proposed.0 == term + 1 && !voter.granted.contains(&from) => {
+            Body::PreVote { proposed, granted: true }
+                if proposed.0 == term + 1 && !voter.granted.contains(&from) =>
+            {
                 voter.granted.push(from);
             }
             _ => {}
@@ -121,7 +135,9 @@ impl Elections {
         let voter = self.voters.get_mut(position(node))?;
         match message.body {
             Body::TakeOver {} => voter.has_given_up_lease = true,
-            Body::RequestHandedVote { .. } if !voter.took_over.contains(&(message.envelope.term.0 - 1)) => {
+            Body::RequestHandedVote { .. }
+                if !voter.took_over.contains(&(message.envelope.term.0 - 1)) =>
+            {
                 return broken(
                     Property::Linearizability,
                     node,
@@ -130,7 +146,11 @@ impl Elections {
             }
             Body::RequestVote { .. } | Body::RequestHandedVote { .. } => voter.must_ask = false,
             Body::PreVote { granted: true, .. } if at_ns < voter.grants_from_ns => {
-                return broken(Property::Liveness, node, "grants a pre-vote, and has just restarted");
+                return broken(
+                    Property::Liveness,
+                    node,
+                    "grants a pre-vote, and has just restarted",
+                );
             }
             _ => {}
         }
@@ -139,29 +159,45 @@ impl Elections {
 
     /// Judges what a node reports.
     #[inline]
-    fn observed(&mut self, at_ns: u64, node: u64, observation: &Observation) -> Option<Box<Violation>> {
+    fn observed(
+        &mut self,
+        at_ns: u64,
+        node: u64,
+        observation: &Observation,
+    ) -> Option<Box<Violation>> {
         let voter = self.voters.get_mut(position(node))?;
         match *observation {
             Observation::MembersChanged { .. } => self.needed = 0,
             Observation::CampaignOrdered { .. } => voter.waits_until_ns = 0,
             Observation::TookOver { .. } if voter.rounds[1] < voter.rounds[0] => {
-                return broken(Property::Liveness, node, "takes over, and has heard a later round than that of the transfer");
+                return broken(
+                    Property::Liveness,
+                    node,
+                    "takes over, and has heard a later round than that of the transfer",
+                );
             }
             Observation::TookOver { term } => {
                 voter.is_transferred = true;
                 voter.took_over.push(term.0);
             }
             Observation::Voted { .. }
-                if at_ns < voter.grants_from_ns && !voter.is_asked_by_successor && !voter.is_transferred =>
+                if at_ns < voter.grants_from_ns
+                    && !voter.is_asked_by_successor
+                    && !voter.is_transferred =>
             {
                 return broken(Property::Liveness, node, "votes, and has just restarted");
             }
             Observation::Voted { .. } => {
-                (voter.waits_until_ns, voter.is_transferred) = (at_ns + shortest(self.timeout_min_ns), false)
+                (voter.waits_until_ns, voter.is_transferred) =
+                    (at_ns + shortest(self.timeout_min_ns), false)
             }
             Observation::RoleChanged { role, .. } => return self.became(at_ns, node, role),
             Observation::ReadByLease { .. } if voter.has_given_up_lease => {
-                return broken(Property::Linearizability, node, "relies on its lease, and has told another node to take over");
+                return broken(
+                    Property::Linearizability,
+                    node,
+                    "relies on its lease, and has told another node to take over",
+                );
             }
             _ => {}
         }
@@ -179,13 +215,20 @@ impl Elections {
                 broken(Property::Liveness, node, "campaigns again, and has asked nobody for a vote")
             }
             RoleKind::Candidate if voter.is_transferred => None,
-            RoleKind::Candidate if self.has_pre_vote && granted < self.needed => {
-                broken(Property::Liveness, node, "raises its term, and no majority has granted its pre-vote")
-            }
-            RoleKind::PreCandidate | RoleKind::Candidate if at_ns < voter.waits_until_ns => {
-                broken(Property::Liveness, node, "campaigns before its election timeout can have passed")
-            }
-            RoleKind::Follower | RoleKind::PreCandidate | RoleKind::Candidate | RoleKind::Leader => None,
+            RoleKind::Candidate if self.has_pre_vote && granted < self.needed => broken(
+                Property::Liveness,
+                node,
+                "raises its term, and no majority has granted its pre-vote",
+            ),
+            RoleKind::PreCandidate | RoleKind::Candidate if at_ns < voter.waits_until_ns => broken(
+                Property::Liveness,
+                node,
+                "campaigns before its election timeout can have passed",
+            ),
+            RoleKind::Follower
+            | RoleKind::PreCandidate
+            | RoleKind::Candidate
+            | RoleKind::Leader => None,
         }
     }
 }
@@ -193,8 +236,13 @@ impl Elections {
 /// Judges a leader that answers a read by its lease: nobody may lead a later term by then.
 fn outlasted_lease(node: u64, cluster: &Cluster) -> Option<Box<Violation>> {
     let term = cluster.get(node)?.term;
-    let leads = |id: &u64| cluster.get(*id).is_some_and(|view| view.role == RoleKind::Leader && view.term > term);
-    let what = format!("relies on its lease of term {term}, and node {} leads already", cluster.ids().find(leads)?);
+    let leads = |id: &u64| {
+        cluster.get(*id).is_some_and(|view| view.role == RoleKind::Leader && view.term > term)
+    };
+    let what = format!(
+        "relies on its lease of term {term}, and node {} leads already",
+        cluster.ids().find(leads)?
+    );
     broken(Property::Linearizability, node, &what)
 }
 
@@ -212,7 +260,11 @@ mod tests {
 
     fn elections() -> Elections {
         let text = r#"Scenario(nodes: 5, safety: "2s", clients: [Kv()], engine: (election_timeout: ("100ms", "200ms")))"#;
-        Elections::new(&Plan::draw("brief", &Scenario::parse("brief.ron", text).expect("a valid scenario"), 7))
+        Elections::new(&Plan::draw(
+            "brief",
+            &Scenario::parse("brief.ron", text).expect("a valid scenario"),
+            7,
+        ))
     }
 
     fn message(round: u64, body: Body) -> Message {
@@ -232,10 +284,19 @@ mod tests {
     fn a_campaign_needs_a_timeout_and_a_majority_of_pre_votes() {
         let mut elections = elections();
         elections.took(100 * MS, 1, 4, 2, &message(1, HEARTBEAT));
-        assert!(!allows(&elections, 179, role(RoleKind::PreCandidate)) && allows(&elections, 180, role(RoleKind::PreCandidate)));
+        assert!(
+            !allows(&elections, 179, role(RoleKind::PreCandidate))
+                && allows(&elections, 180, role(RoleKind::PreCandidate))
+        );
         for (from, granted) in [(2, true), (2, true), (3, false), (4, true)] {
             assert!(!allows(&elections, 200, role(RoleKind::Candidate)));
-            elections.took(200 * MS, 1, 4, from, &message(0, Body::PreVote { proposed: Term(5), granted }));
+            elections.took(
+                200 * MS,
+                1,
+                4,
+                from,
+                &message(0, Body::PreVote { proposed: Term(5), granted }),
+            );
         }
         assert!(allows(&elections, 200, role(RoleKind::Candidate)));
     }
@@ -253,10 +314,17 @@ mod tests {
 
     #[test]
     fn a_restarted_node_votes_only_for_a_successor() {
-        let (mut elections, voted) = (elections(), Observation::Voted { term: TERM, candidate: NodeId(2) });
+        let (mut elections, voted) =
+            (elections(), Observation::Voted { term: TERM, candidate: NodeId(2) });
         elections.restarted(100 * MS, 1);
         assert!(!allows(&elections, 179, voted) && allows(&elections, 180, voted));
-        elections.took(110 * MS, 1, 4, 2, &message(0, Body::RequestHandedVote { last: LogId::default() }));
+        elections.took(
+            110 * MS,
+            1,
+            4,
+            2,
+            &message(0, Body::RequestHandedVote { last: LogId::default() }),
+        );
         assert!(allows(&elections, 110, voted));
     }
 

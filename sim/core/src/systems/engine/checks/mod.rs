@@ -1,6 +1,8 @@
-//! The promises of our engine, as a list of checks. A new check is a type with a [`Check`] of its own, and a line in [`Checks`].
+//! The promises of our engine, as a list of checks. A new check is a type with a [`Check`] of its
+//! own, and a line in [`Checks`].
 //!
-//! Not here: the rules of any Raft ([`crate::systems::raft`]), and the translation of events into facts ([`super::judge`]).
+//! Not here: the rules of any Raft ([`crate::systems::raft`]), and the translation of events into
+//! facts ([`super::judge`]).
 
 mod changes;
 mod claims;
@@ -66,7 +68,8 @@ pub enum Fact<'a> {
     Observed(&'a Observation),
     /// It appends an entry.
     Appended,
-    /// It is the first node that applies an index. A command that takes effect has its session and its number.
+    /// It is the first node that applies an index. A command that takes effect has its session and
+    /// its number.
     AppliedFirst { index: u64, command: Option<(SessionId, u64)> },
     /// It acts by these members, as a look at it has shown.
     Members(&'a Configuration),

@@ -1,9 +1,11 @@
-//! The obligations of a single node, whatever other nodes do. It must answer each request that it takes, at once if it does not
-//! lead and asks no leader. As a leader it must also step down if its own disk makes no progress.
+//! The obligations of a single node, whatever other nodes do. It must answer each request that it
+//! takes, at once if it does not lead and asks no leader. As a leader it must also step down if its
+//! own disk makes no progress.
 //!
-//! These are promises of the engine. A healed cluster and clients that ask again would hide a broken one. The checks
-//! read events, so they find nothing in an arena that does not report requests or disk operations. Not here: the
-//! obligations of a cluster ([`squall_checkers::liveness`]).
+//! These are promises of the engine. A healed cluster and clients that ask again would hide a
+//! broken one. The checks read events, so they find nothing in an arena that does not report
+//! requests or disk operations. Not here: the obligations of a cluster
+//! ([`squall_checkers::liveness`]).
 
 use squall_checkers::violation::{Property, Violation};
 use squall_raft::message::{Body, Message};
@@ -29,7 +31,8 @@ pub struct Obligations {
 #[derive(Clone, Copy, Debug, Default)]
 struct Debts {
     requests: u64,
-    /// Admin requests among them, at most. Their answers wait for the next leader, for a snapshot, or for new members.
+    /// Admin requests among them, at most. Their answers wait for the next leader, for a snapshot,
+    /// or for new members.
     patient: u64,
     disk_ops: u64,
     /// The time since which the disk has made no progress, while the log has entries to write.
@@ -38,7 +41,12 @@ struct Debts {
 
 impl Check<Fact<'_>, Known<'_>> for Obligations {
     #[inline(always)] // The caller knows the kind of the fact, so a single arm remains.
-    fn judge(&mut self, At { ns, node, .. }: At, fact: Fact<'_>, known: &Known<'_>) -> Option<Box<Violation>> {
+    fn judge(
+        &mut self,
+        At { ns, node, .. }: At,
+        fact: Fact<'_>,
+        known: &Known<'_>,
+    ) -> Option<Box<Violation>> {
         match fact {
             Fact::Asked { request, .. } => self.took_request(node, is_patient(request)),
             Fact::Replied { reply, .. } => self.answered(node, answers_patient(reply)),
@@ -49,11 +57,17 @@ impl Check<Fact<'_>, Known<'_>> for Obligations {
                     &format!("answers request {id}, which it has answered before or never had"),
                 );
             }
-            Fact::Took { .. } if known.sight.cluster.get(node)?.role != RoleKind::Leader => return self.follows(node),
-            Fact::Sent { message: Message { body: Body::Heartbeat { .. }, .. }, .. } => return self.sent_heartbeat(node, ns),
+            Fact::Took { .. } if known.sight.cluster.get(node)?.role != RoleKind::Leader => {
+                return self.follows(node);
+            }
+            Fact::Sent { message: Message { body: Body::Heartbeat { .. }, .. }, .. } => {
+                return self.sent_heartbeat(node, ns);
+            }
             Fact::Appended => self.appended(node, ns),
             // A leader whose log waits for nothing has no reason to step down.
-            Fact::DiskBegan(what) if is_write(what) && !writes_identity(what) => self.disk_began(node),
+            Fact::DiskBegan(what) if is_write(what) && !writes_identity(what) => {
+                self.disk_began(node)
+            }
             Fact::DiskEnded { what, is_ok } if is_write(what) => {
                 if writes_identity(what) {
                     // It counts only now, because the log may have waited for it.
@@ -73,7 +87,8 @@ impl Check<Fact<'_>, Known<'_>> for Obligations {
 impl Obligations {
     pub fn new(plan: &Plan) -> Self {
         // A clock may be a fifth too slow. A node checks its disk before each round of heartbeats.
-        let local_ns = plan.engine.disk_stall.0.saturating_add(plan.engine.heartbeat.0.saturating_mul(2));
+        let local_ns =
+            plan.engine.disk_stall.0.saturating_add(plan.engine.heartbeat.0.saturating_mul(2));
         let nodes = (0..plan.nodes).map(|_| Debts::default()).collect();
         let asks_leader = plan.engine.forward_proposals || plan.engine.follower_reads;
         Self { nodes, timeout_ns: local_ns.saturating_add(local_ns / 4), asks_leader }
@@ -83,10 +98,12 @@ impl Obligations {
         self.nodes.get_mut(usize::try_from(node.checked_sub(1)?).ok()?)
     }
 
-    /// Nodes with unanswered requests, and the number of these requests. `may_wait` is the number of a node's admin requests that wait
-    /// for members which are lost for ever.
+    /// Nodes with unanswered requests, and the number of these requests. `may_wait` is the number
+    /// of a node's admin requests that wait for members which are lost for ever.
     pub fn owed(&self, may_wait: impl Fn(u64) -> u64) -> impl Iterator<Item = (u64, u64)> {
-        let owes = move |(node, debts): (u64, &Debts)| (node, debts.requests - debts.patient.min(may_wait(node)));
+        let owes = move |(node, debts): (u64, &Debts)| {
+            (node, debts.requests - debts.patient.min(may_wait(node)))
+        };
         (1..).zip(&self.nodes).map(owes).filter(|(_, owed)| *owed > 0)
     }
 
@@ -97,11 +114,18 @@ impl Obligations {
         }
     }
 
-    /// Checks, at the next input of a node that does not lead, that the ones before left no request open.
+    /// Checks, at the next input of a node that does not lead, that the ones before left no request
+    /// open.
     #[inline]
     fn follows(&self, node: u64) -> Option<Box<Violation>> {
-        let debts = self.nodes.get(super::position(node)).filter(|debts| debts.requests > debts.patient && !self.asks_leader)?;
-        let found = format!("node {node} does not lead, and leaves {} requests without an answer", debts.requests);
+        let debts = self
+            .nodes
+            .get(super::position(node))
+            .filter(|debts| debts.requests > debts.patient && !self.asks_leader)?;
+        let found = format!(
+            "node {node} does not lead, and leaves {} requests without an answer",
+            debts.requests
+        );
         Some(Violation::new(Property::Liveness, found))
     }
 
@@ -129,12 +153,15 @@ impl Obligations {
     fn disk_ended(&mut self, node: u64, worked_ns: Option<u64>) {
         if let Some(debts) = self.of(node) {
             debts.disk_ops = debts.disk_ops.saturating_sub(1);
-            debts.disk_idle_since_ns =
-                debts.disk_idle_since_ns.filter(|_| debts.disk_ops > 0).map(|since| worked_ns.unwrap_or(since));
+            debts.disk_idle_since_ns = debts
+                .disk_idle_since_ns
+                .filter(|_| debts.disk_ops > 0)
+                .map(|since| worked_ns.unwrap_or(since));
         }
     }
 
-    /// Restarts the measurement for a process that was paused. It learns only now which disk operations have ended.
+    /// Restarts the measurement for a process that was paused. It learns only now which disk
+    /// operations have ended.
     fn resumed(&mut self, node: u64, at_ns: u64) {
         if let Some(debts) = self.of(node) {
             debts.disk_idle_since_ns = debts.disk_idle_since_ns.map(|_| at_ns);
@@ -152,12 +179,14 @@ impl Obligations {
     fn sent_heartbeat(&mut self, node: u64, at_ns: u64) -> Option<Box<Violation>> {
         let timeout_ns = self.timeout_ns;
         let debts = self.of(node)?;
-        let since_ns =
-            debts.disk_idle_since_ns.filter(|since| debts.disk_ops > 0 && at_ns.saturating_sub(*since) > timeout_ns)?;
+        let since_ns = debts
+            .disk_idle_since_ns
+            .filter(|since| debts.disk_ops > 0 && at_ns.saturating_sub(*since) > timeout_ns)?;
         Some(Violation::new(
             Property::Liveness,
             format!(
-                "node {node} sends heartbeats, though its disk has owed something and done nothing since {since_ns} ns, {} ns",
+                "node {node} sends heartbeats, though its disk has owed something and done nothing \
+                 since {since_ns} ns, {} ns",
                 at_ns - since_ns
             ),
         ))
@@ -169,11 +198,17 @@ const fn answers_patient(reply: &Reply) -> bool {
     use Reply::{Changed, HandedOver, NotChanged, NotHandedOver, NothingNew, SnapshotTaken};
     matches!(
         reply,
-        HandedOver { .. } | NotHandedOver(_) | SnapshotTaken { .. } | NothingNew { .. } | Changed { .. } | NotChanged(_)
+        HandedOver { .. }
+            | NotHandedOver(_)
+            | SnapshotTaken { .. }
+            | NothingNew { .. }
+            | Changed { .. }
+            | NotChanged(_)
     )
 }
 
-/// True for all but reads. Reads are no obligation of a node: it reads entries back for other nodes.
+/// True for all but reads. Reads are no obligation of a node: it reads entries back for other
+/// nodes.
 pub(super) const fn is_write(what: &DiskOp) -> bool {
     !matches!(what, DiskOp::Read { .. })
 }
@@ -188,8 +223,13 @@ mod tests {
     use crate::scenario::Scenario;
 
     fn obligations() -> Obligations {
-        let text = r#"Scenario(nodes: 3, safety: "2s", clients: [Kv()], engine: (disk_stall: "1s"))"#;
-        Obligations::new(&Plan::draw("brief", &Scenario::parse("brief.ron", text).expect("a valid scenario"), 7))
+        let text =
+            r#"Scenario(nodes: 3, safety: "2s", clients: [Kv()], engine: (disk_stall: "1s"))"#;
+        Obligations::new(&Plan::draw(
+            "brief",
+            &Scenario::parse("brief.ron", text).expect("a valid scenario"),
+            7,
+        ))
     }
 
     #[test]
@@ -197,7 +237,10 @@ mod tests {
         const SECOND: u64 = 1_000_000_000;
         let mut obligations = obligations();
         obligations.disk_began(1);
-        assert!(obligations.sent_heartbeat(1, 9 * SECOND).is_none(), "the disk owes nothing of the log");
+        assert!(
+            obligations.sent_heartbeat(1, 9 * SECOND).is_none(),
+            "the disk owes nothing of the log"
+        );
         obligations.appended(1, 10 * SECOND);
         assert!(obligations.sent_heartbeat(1, 11 * SECOND).is_none());
         assert!(obligations.sent_heartbeat(1, 12 * SECOND).is_some());

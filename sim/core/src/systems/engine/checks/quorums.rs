@@ -1,4 +1,5 @@
-//! Counts each quorum again, by the messages that a node has taken. A wrong count does harm only in a rare partition.
+//! Counts each quorum again, by the messages that a node has taken. A wrong count does harm only in
+//! a rare partition.
 //!
 //! | step | a quorum of the node's members has |
 //! | --- | --- |
@@ -10,10 +11,12 @@
 //! | a leader gives a follower a read index | answered a round that began after the question |
 //! | a leader reads by lease | answered a round that began within the shortest election timeout |
 //!
-//! A lease also needs a commit in its term. A new voter must have been heard within an election timeout, and have acknowledged all
-//! that was committed before that time. A witness stays one, and leads only for some election timeouts. Between a change and the next
-//! look at a node, nothing is judged.
-//! Not here: commits, which the checkers compare with the disks; the times of elections ([`super::elections`]).
+//! A lease also needs a commit in its term. A new voter must have been heard within an election
+//! timeout, and have acknowledged all that was committed before that time. A witness stays one, and
+//! leads only for some election timeouts. Between a change and the next look at a node, nothing is
+//! judged.
+//! Not here: commits, which the checkers compare with the disks; the times of elections
+//! ([`super::elections`]).
 
 use std::collections::VecDeque;
 
@@ -52,7 +55,8 @@ struct Count {
     members: Option<Configuration>,
     term: u64,
     leads: bool,
-    /// Three of its commits with their times: the last one, and two that are at least an election timeout apart.
+    /// Three of its commits with their times: the last one, and two that are at least an election
+    /// timeout apart.
     commits: [(u64, u64); 3],
     has_committed: bool,
     /// Its last heartbeat round.
@@ -66,7 +70,8 @@ struct Count {
     peers: Vec<Peer>,
     /// The nodes that the leader's last change must not have made voters.
     unready: Vec<NodeId>,
-    /// The voters before the leader's last change, if the leader has had the time to notice silent ones.
+    /// The voters before the leader's last change, if the leader has had the time to notice silent
+    /// ones.
     voters_before: Vec<NodeId>,
 }
 
@@ -84,13 +89,19 @@ struct Peer {
 impl Count {
     /// Returns whether the node and some of its peers are certainly no quorum.
     fn lacks_quorum(&self, node: u64, counts: impl Fn(&Peer) -> bool) -> bool {
-        let counts = |voter: &&NodeId| voter.0 == node || self.peers.get(position(voter.0)).is_some_and(&counts);
-        let lacks = |set: &[NodeId]| !set.is_empty() && set.iter().filter(counts).count() * 2 <= set.len();
-        self.members.as_ref().is_some_and(|members| lacks(members.voters()) || lacks(members.outgoing()))
+        let counts = |voter: &&NodeId| {
+            voter.0 == node || self.peers.get(position(voter.0)).is_some_and(&counts)
+        };
+        let lacks =
+            |set: &[NodeId]| !set.is_empty() && set.iter().filter(counts).count() * 2 <= set.len();
+        self.members
+            .as_ref()
+            .is_some_and(|members| lacks(members.voters()) || lacks(members.outgoing()))
     }
 
     fn begin_role(&mut self, at_ns: u64, term: u64, leads: bool) {
-        (self.since_ns, self.term, self.leads, self.round, self.has_committed) = (at_ns, term, leads, 0, false);
+        (self.since_ns, self.term, self.leads, self.round, self.has_committed) =
+            (at_ns, term, leads, 0, false);
         self.listens_since_ns = at_ns;
         self.peers.fill(Peer::default());
         self.recent.clear();
@@ -109,20 +120,38 @@ impl Count {
 
     fn change_members(&mut self, at_ns: u64, node: u64, timeout_ns: u64) {
         let before = self.members.take().filter(|_| self.leads);
-        let is_calm = |before: &&Configuration| !before.is_joint() && self.listens_since_ns + timeout_ns < at_ns;
-        self.voters_before = before.as_ref().filter(is_calm).map_or_else(Vec::new, |before| before.voters().to_vec());
+        let is_calm = |before: &&Configuration| {
+            !before.is_joint() && self.listens_since_ns + timeout_ns < at_ns
+        };
+        self.voters_before = before
+            .as_ref()
+            .filter(is_calm)
+            .map_or_else(Vec::new, |before| before.voters().to_vec());
         let is_old = |then_ns: u64| then_ns.saturating_add(timeout_ns) < at_ns;
-        let due = self.commits.iter().filter(|(_, then_ns)| is_old(*then_ns)).map(|(index, _)| *index).fold(1, u64::max);
+        let due = self
+            .commits
+            .iter()
+            .filter(|(_, then_ns)| is_old(*then_ns))
+            .map(|(index, _)| *index)
+            .fold(1, u64::max);
         let is_silent = |peer: &Peer| is_old(peer.heard_ns.max(self.listens_since_ns));
-        let behind = (1..).zip(&self.peers).filter(|(id, peer)| *id != node && (peer.matched < due || is_silent(peer)));
+        let behind = (1..)
+            .zip(&self.peers)
+            .filter(|(id, peer)| *id != node && (peer.matched < due || is_silent(peer)));
         let had_no_vote = |id: &NodeId| before.as_ref().is_some_and(|before| !before.is_voter(*id));
-        (self.unready, self.since_ns) = (behind.map(|(id, _)| NodeId(id)).filter(had_no_vote).collect(), at_ns);
+        (self.unready, self.since_ns) =
+            (behind.map(|(id, _)| NodeId(id)).filter(had_no_vote).collect(), at_ns);
     }
 }
 
 impl Check<Fact<'_>, ()> for Quorums {
     #[inline(always)] // The caller knows the kind of the fact, so a single arm remains.
-    fn judge(&mut self, At { ns, node, .. }: At, fact: Fact<'_>, (): &()) -> Option<Box<Violation>> {
+    fn judge(
+        &mut self,
+        At { ns, node, .. }: At,
+        fact: Fact<'_>,
+        (): &(),
+    ) -> Option<Box<Violation>> {
         match fact {
             Fact::Sent { message, .. } => return self.sent(ns, node, message),
             Fact::Took { from, message, .. } => self.took(ns, node, from, message),
@@ -138,9 +167,20 @@ impl Check<Fact<'_>, ()> for Quorums {
 impl Quorums {
     pub fn new(plan: &Plan) -> Self {
         let nodes = usize::try_from(plan.nodes).unwrap_or_default();
-        let count = Count { members: settings::members(plan).ok(), peers: vec![Peer::default(); nodes], ..Count::default() };
-        let lease_ns = if plan.engine.lease_reads { longest(plan.engine.election_timeout.low.0) } else { 0 };
-        let timeout_ns = longest(plan.engine.election_timeout.high.0.saturating_add(plan.engine.heartbeat.0.saturating_mul(3)));
+        let count = Count {
+            members: settings::members(plan).ok(),
+            peers: vec![Peer::default(); nodes],
+            ..Count::default()
+        };
+        let lease_ns =
+            if plan.engine.lease_reads { longest(plan.engine.election_timeout.low.0) } else { 0 };
+        let timeout_ns = longest(
+            plan.engine
+                .election_timeout
+                .high
+                .0
+                .saturating_add(plan.engine.heartbeat.0.saturating_mul(3)),
+        );
         let alone_ns = if plan.engine.check_quorum { timeout_ns } else { u64::MAX };
         Self {
             nodes: vec![count; nodes],
@@ -166,17 +206,39 @@ impl Quorums {
         }
         let (before, voters) = (std::mem::take(&mut count.voters_before), members.voters());
         let is_heard = |id: &&NodeId| {
-            id.0 == node || count.peers.get(position(id.0)).is_some_and(|peer| peer.heard_ns + self.timeout_ns >= count.since_ns)
+            id.0 == node
+                || count
+                    .peers
+                    .get(position(id.0))
+                    .is_some_and(|peer| peer.heard_ns + self.timeout_ns >= count.since_ns)
         };
         let removes = before.iter().any(|id| !voters.contains(id));
         if removes && voters.iter().filter(is_heard).count() * 2 <= voters.len() {
-            return broken(Property::Liveness, node, "removes a voter, and hears no quorum of the rest");
+            return broken(
+                Property::Liveness,
+                node,
+                "removes a voter, and hears no quorum of the rest",
+            );
         }
-        if let Some(other) = members.members().into_iter().find(|id| members.is_witness(*id) != (id.0 > self.replicas)) {
-            return broken(Property::Liveness, node, &format!("is wrong about whether node {other} is a witness"));
+        if let Some(other) = members
+            .members()
+            .into_iter()
+            .find(|id| members.is_witness(*id) != (id.0 > self.replicas))
+        {
+            return broken(
+                Property::Liveness,
+                node,
+                &format!("is wrong about whether node {other} is a witness"),
+            );
         }
-        if members.voters().iter().filter(|voter| members.is_witness(**voter)).count() * 2 > members.voters().len() {
-            return broken(Property::Liveness, node, "acts by members of whose voters most are witnesses");
+        if members.voters().iter().filter(|voter| members.is_witness(**voter)).count() * 2
+            > members.voters().len()
+        {
+            return broken(
+                Property::Liveness,
+                node,
+                "acts by members of whose voters most are witnesses",
+            );
         }
         None
     }
@@ -196,18 +258,25 @@ impl Quorums {
     /// Notes a message that a running node takes.
     #[inline]
     fn took(&mut self, at_ns: u64, node: u64, from: u64, message: &Message) {
-        let Some(count) = self.nodes.get_mut(position(node)).filter(|count| count.term == message.envelope.term.0) else {
+        let Some(count) = self
+            .nodes
+            .get_mut(position(node))
+            .filter(|count| count.term == message.envelope.term.0)
+        else {
             return;
         };
         let Some(peer) = count.peers.get_mut(position(from)) else { return };
         peer.heard_ns = at_ns;
         match message.body {
             Body::Appended { matched } | Body::HeartbeatAck { matched, .. } => {
-                (peer.round, peer.matched) = (peer.round.max(message.envelope.round), peer.matched.max(matched.0));
+                (peer.round, peer.matched) =
+                    (peer.round.max(message.envelope.round), peer.matched.max(matched.0));
             }
             Body::SnapshotAck { .. } => peer.round = peer.round.max(message.envelope.round),
             Body::Vote { granted: true } => peer.has_voted = true,
-            Body::RequestReadIndex { number } if number > peer.question.0 => peer.question = (number, count.round),
+            Body::RequestReadIndex { number } if number > peer.question.0 => {
+                peer.question = (number, count.round)
+            }
             _ => {}
         }
     }
@@ -220,18 +289,34 @@ impl Quorums {
             Body::Heartbeat { .. } if message.envelope.round > count.round => {
                 count.round = message.envelope.round;
                 count.recent.push_back((count.round, at_ns));
-                while count.recent.pop_front_if(|(_, began_ns)| *began_ns + self.lease_ns < at_ns).is_some() {}
+                while count
+                    .recent
+                    .pop_front_if(|(_, began_ns)| *began_ns + self.lease_ns < at_ns)
+                    .is_some()
+                {}
                 let led_ns = at_ns.saturating_sub(count.since_ns);
-                if led_ns > self.alone_ns && count.lacks_quorum(node, |peer| at_ns.saturating_sub(peer.heard_ns) <= self.alone_ns)
+                if led_ns > self.alone_ns
+                    && count.lacks_quorum(node, |peer| {
+                        at_ns.saturating_sub(peer.heard_ns) <= self.alone_ns
+                    })
                 {
-                    return broken(Property::Liveness, node, "leads on, and has heard no quorum for an election timeout");
+                    return broken(
+                        Property::Liveness,
+                        node,
+                        "leads on, and has heard no quorum for an election timeout",
+                    );
                 }
                 if led_ns > self.witness_ns && node > self.replicas {
-                    return broken(Property::Liveness, node, "is a witness, and leads on though nobody takes over");
+                    return broken(
+                        Property::Liveness,
+                        node,
+                        "is a witness, and leads on though nobody takes over",
+                    );
                 }
             }
             Body::ReadIndex { number, .. } => {
-                let (asked, round) = count.peers.get(position(message.envelope.to.node.0))?.question;
+                let (asked, round) =
+                    count.peers.get(position(message.envelope.to.node.0))?.question;
                 if asked == number && count.lacks_quorum(node, |peer| peer.round > round) {
                     return broken(
                         Property::Linearizability,
@@ -247,10 +332,17 @@ impl Quorums {
 
     /// Judges what a node reports.
     #[inline]
-    fn observed(&mut self, at_ns: u64, node: u64, observation: &Observation) -> Option<Box<Violation>> {
+    fn observed(
+        &mut self,
+        at_ns: u64,
+        node: u64,
+        observation: &Observation,
+    ) -> Option<Box<Violation>> {
         let count = self.nodes.get_mut(position(node))?;
         match *observation {
-            Observation::Committed { index, .. } if count.leads && count.lacks_quorum(node, |peer| peer.matched >= index.0) => {
+            Observation::Committed { index, .. }
+                if count.leads && count.lacks_quorum(node, |peer| peer.matched >= index.0) =>
+            {
                 return broken(
                     Property::AcknowledgedDurable,
                     node,
@@ -262,23 +354,44 @@ impl Quorums {
                 self.has_regrouped = true;
                 count.change_members(at_ns, node, self.timeout_ns);
             }
-            Observation::RoleChanged { role: RoleKind::Leader, .. } if count.lacks_quorum(node, |peer| peer.has_voted) => {
-                return broken(Property::ElectionSafety, node, "leads, and no quorum has voted for it");
+            Observation::RoleChanged { role: RoleKind::Leader, .. }
+                if count.lacks_quorum(node, |peer| peer.has_voted) =>
+            {
+                return broken(
+                    Property::ElectionSafety,
+                    node,
+                    "leads, and no quorum has voted for it",
+                );
             }
-            Observation::RoleChanged { term, role: RoleKind::Leader } => count.begin_role(at_ns, term.0, true),
+            Observation::RoleChanged { term, role: RoleKind::Leader } => {
+                count.begin_role(at_ns, term.0, true)
+            }
             Observation::RoleChanged { term, .. } | Observation::Recovered { term, .. } => {
                 count.begin_role(at_ns, term.0, false);
                 count.members.take_if(|_| self.has_regrouped);
             }
-            Observation::ReadsServed { round, .. } if count.lacks_quorum(node, |peer| peer.round >= round) => {
-                return broken(Property::Linearizability, node, "serves reads, and no quorum has answered their round");
+            Observation::ReadsServed { round, .. }
+                if count.lacks_quorum(node, |peer| peer.round >= round) =>
+            {
+                return broken(
+                    Property::Linearizability,
+                    node,
+                    "serves reads, and no quorum has answered their round",
+                );
             }
             Observation::ReadByLease { .. } if !count.has_committed => {
-                return broken(Property::Linearizability, node, "relies on its lease, and has committed nothing in its term");
+                return broken(
+                    Property::Linearizability,
+                    node,
+                    "relies on its lease, and has committed nothing in its term",
+                );
             }
             Observation::ReadByLease { .. } if count.since_ns + self.lease_ns < at_ns => {
-                let oldest = count.recent.iter().find(|(_, began_ns)| began_ns + self.lease_ns >= at_ns);
-                if count.lacks_quorum(node, |peer| oldest.is_some_and(|(round, _)| peer.round >= *round)) {
+                let oldest =
+                    count.recent.iter().find(|(_, began_ns)| began_ns + self.lease_ns >= at_ns);
+                if count.lacks_quorum(node, |peer| {
+                    oldest.is_some_and(|(round, _)| peer.round >= *round)
+                }) {
                     return broken(
                         Property::Linearizability,
                         node,
@@ -310,10 +423,18 @@ mod tests {
 
     #[test]
     fn each_step_of_a_leader_needs_a_quorum_of_voters() {
-        let text = r#"Scenario(nodes: 5, safety: "2s", clients: [Kv()], engine: (lease_reads: true))"#;
-        let mut quorums = Quorums::new(&Plan::draw("brief", &Scenario::parse("brief.ron", text).expect("a valid scenario"), 7));
+        let text =
+            r#"Scenario(nodes: 5, safety: "2s", clients: [Kv()], engine: (lease_reads: true))"#;
+        let mut quorums = Quorums::new(&Plan::draw(
+            "brief",
+            &Scenario::parse("brief.ron", text).expect("a valid scenario"),
+            7,
+        ));
         quorums.observed(0, 1, &Observation::RoleChanged { term: TERM, role: RoleKind::Candidate });
-        quorums.know_members(1, &Configuration::of_voters([1, 2, 3, 4].map(NodeId)).expect("four voters"));
+        quorums.know_members(
+            1,
+            &Configuration::of_voters([1, 2, 3, 4].map(NodeId)).expect("four voters"),
+        );
         let leads = Observation::RoleChanged { term: TERM, role: RoleKind::Leader };
         for from in [2, 2, 5, 3] {
             assert!(quorums.observed(0, 1, &leads).is_some());
@@ -323,21 +444,29 @@ mod tests {
 
         let index = LogIndex(1);
         for from in [2, 5, 3] {
-            assert!(quorums.observed(0, 1, &Observation::Committed { term: TERM, index }).is_some());
+            assert!(
+                quorums.observed(0, 1, &Observation::Committed { term: TERM, index }).is_some()
+            );
             quorums.took(0, 1, from, &message(0, Body::Appended { matched: index }));
         }
         assert!(quorums.observed(0, 1, &Observation::Committed { term: TERM, index }).is_none());
         quorums.sent(500 * MS, 1, &message(1, HEARTBEAT));
         let allowed = |mut quorums: Quorums, at_ms: u64| {
-            let served = quorums.observed(at_ms * MS, 1, &Observation::ReadsServed { round: 1, index });
+            let served =
+                quorums.observed(at_ms * MS, 1, &Observation::ReadsServed { round: 1, index });
             let leased = quorums.observed(at_ms * MS, 1, &Observation::ReadByLease { index });
-            [served, leased, quorums.sent(at_ms * MS, 1, &message(2, HEARTBEAT))].map(|broken| broken.is_none())
+            [served, leased, quorums.sent(at_ms * MS, 1, &message(2, HEARTBEAT))]
+                .map(|broken| broken.is_none())
         };
         for from in [2, 5, 3] {
             assert_eq!(allowed(quorums.clone(), 600), [false; 3]);
             quorums.took(590 * MS, 1, from, &message(1, Body::Appended { matched: index }));
         }
         assert_eq!(allowed(quorums.clone(), 600), [true; 3]);
-        assert_eq!(allowed(quorums, 700), [true, false, true], "the lease counts from the beginning of the round");
+        assert_eq!(
+            allowed(quorums, 700),
+            [true, false, true],
+            "the lease counts from the beginning of the round"
+        );
     }
 }

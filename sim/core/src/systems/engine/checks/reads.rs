@@ -2,9 +2,10 @@
 //!
 //! A follower's questions for a read index need new numbers.
 //!
-//! A linearizable read reflects everything that was committed anywhere when its leader took it. A leader that confirms its
-//! leadership afterwards has all of that: a later leader would have needed a quorum before. The checks read events, so they
-//! find nothing in an arena that does not report requests. Not here: the clients' history (`squall_checkers::linearizability`).
+//! A linearizable read reflects everything that was committed anywhere when its leader took it. A
+//! leader that confirms its leadership afterwards has all of that: a later leader would have needed
+//! a quorum before. The checks read events, so they find nothing in an arena that does not report
+//! requests. Not here: the clients' history (`squall_checkers::linearizability`).
 
 use std::collections::BTreeMap;
 
@@ -34,20 +35,29 @@ struct OpenRead {
     client: ClientId,
     handle: RequestHandle,
     due: u64,
-    /// The term and the round of the node's last heartbeats, if a later round must confirm the read.
+    /// The term and the round of the node's last heartbeats, if a later round must confirm the
+    /// read.
     round: Option<(u64, u64)>,
 }
 
 impl Check<Fact<'_>, Known<'_>> for Reads {
     #[inline(always)] // The caller knows the kind of the fact, so a single arm remains.
-    fn judge(&mut self, at @ At { node, .. }: At, fact: Fact<'_>, known: &Known<'_>) -> Option<Box<Violation>> {
+    fn judge(
+        &mut self,
+        at @ At { node, .. }: At,
+        fact: Fact<'_>,
+        known: &Known<'_>,
+    ) -> Option<Box<Violation>> {
         match fact {
             Fact::Sent { message, .. } => return self.sent(node, message),
             Fact::Asked { by: (client, handle), request: Request::Query { .. } } => {
                 self.took(node, client, handle, known.raft.last_committed());
                 self.needs_round(node, client, handle, known.counts.quorums.round(node));
             }
-            Fact::Asked { by: (client, handle), request: Request::LeaseQuery { .. } | Request::FollowerQuery { .. } } => {
+            Fact::Asked {
+                by: (client, handle),
+                request: Request::LeaseQuery { .. } | Request::FollowerQuery { .. },
+            } => {
                 self.took(node, client, handle, known.raft.last_committed());
             }
             Fact::Replied { to: (client, handle), reply: Reply::Answered { applied, .. } } => {
@@ -58,7 +68,11 @@ impl Check<Fact<'_>, Known<'_>> for Reads {
                         "answers a read, and no round has confirmed it since its arrival",
                     );
                 }
-                let claim = Claim::Answered { node, applied: applied.0, due: self.answered(node, client, handle) };
+                let claim = Claim::Answered {
+                    node,
+                    applied: applied.0,
+                    due: self.answered(node, client, handle),
+                };
                 return known.raft.judge_claim(at.event, at.ns, &claim).err();
             }
             Fact::Replied { to: (client, handle), .. } => _ = self.answered(node, client, handle),
@@ -75,11 +89,14 @@ impl Check<Fact<'_>, Known<'_>> for Reads {
 
 impl Reads {
     fn position(&self, node: u64, client: ClientId, handle: RequestHandle) -> Option<usize> {
-        self.open.iter().position(|read| (read.node, read.client, read.handle) == (node, client, handle))
+        self.open
+            .iter()
+            .position(|read| (read.node, read.client, read.handle) == (node, client, handle))
     }
 
-    /// Records a read. Requests without a handle of their own cannot be told apart, so they are left out. Of a duplicated
-    /// request only the first copy counts, because its answer may be the first one.
+    /// Records a read. Requests without a handle of their own cannot be told apart, so they are
+    /// left out. Of a duplicated request only the first copy counts, because its answer may be the
+    /// first one.
     fn took(&mut self, node: u64, client: ClientId, handle: RequestHandle, committed: u64) {
         if handle.0 > 0 && self.position(node, client, handle).is_none() {
             self.open.push(OpenRead { node, client, handle, due: committed, round: None });
@@ -87,7 +104,13 @@ impl Reads {
     }
 
     /// Demands a later round than this one for a read that was just recorded.
-    fn needs_round(&mut self, node: u64, client: ClientId, handle: RequestHandle, round: (u64, u64)) {
+    fn needs_round(
+        &mut self,
+        node: u64,
+        client: ClientId,
+        handle: RequestHandle,
+        round: (u64, u64),
+    ) {
         if let Some(at) = self.position(node, client, handle) {
             self.open[at].round.get_or_insert(round);
         }
@@ -106,16 +129,21 @@ impl Reads {
 
     /// Removes a request that was answered. Returns the entry that the answer must reflect, or 0.
     fn answered(&mut self, node: u64, client: ClientId, handle: RequestHandle) -> u64 {
-        self.position(node, client, handle).map_or(0, |position| self.open.swap_remove(position).due)
+        self.position(node, client, handle)
+            .map_or(0, |position| self.open.swap_remove(position).due)
     }
 
-    /// Judges a follower's question. Its number must be new, or a late answer to an earlier boot could serve it.
+    /// Judges a follower's question. Its number must be new, or a late answer to an earlier boot
+    /// could serve it.
     #[inline]
     fn sent(&mut self, node: u64, message: &Message) -> Option<Box<Violation>> {
         let Body::RequestReadIndex { number } = message.body else { return None };
         let (boot, before) = self.questions.insert(node, (message.envelope.boot, number))?;
         (number < before || number == before && boot != message.envelope.boot).then(|| {
-            let found = format!("node {node} asks for a read index under number {number}, and has used number {before} before");
+            let found = format!(
+                "node {node} asks for a read index under number {number}, and has used number \
+                 {before} before"
+            );
             Violation::new(Property::Linearizability, found)
         })
     }

@@ -1,7 +1,9 @@
-//! A node that hears a member of an older release does without what that release lacks: purges, leases and reads at followers.
+//! A node that hears a member of an older release does without what that release lacks: purges,
+//! leases and reads at followers.
 //!
-//! That member is the present engine behind the older release's network format, so it would come to no harm. The rule is judged
-//! until an admin request changes the place of that member. Not here: the format (`arena::madsim`).
+//! That member is the present engine behind the older release's network format, so it would come to
+//! no harm. The rule is judged until an admin request changes the place of that member. Not here:
+//! the format (`arena::madsim`).
 
 use std::collections::BTreeSet;
 
@@ -22,16 +24,25 @@ pub struct Releases {
 
 impl Check<Fact<'_>, Known<'_>> for Releases {
     #[inline(always)] // The caller knows the kind of the fact, so a single arm remains.
-    fn judge(&mut self, At { node, .. }: At, fact: Fact<'_>, known: &Known<'_>) -> Option<Box<Violation>> {
+    fn judge(
+        &mut self,
+        At { node, .. }: At,
+        fact: Fact<'_>,
+        known: &Known<'_>,
+    ) -> Option<Box<Violation>> {
         let driver = known.nodes.driver.as_ref()?;
         match fact {
             Fact::Sent { to, message } => return self.sent(node, to, message, driver.older_kinds),
-            Fact::Took { from, message, .. } if driver.is_older(position(from), known.nodes.boot(from)) => {
+            Fact::Took { from, message, .. }
+                if driver.is_older(position(from), known.nodes.boot(from)) =>
+            {
                 let is_present = known.nodes.admissions.is_of_present_start(from, message);
                 let may_have_left = known.nodes.has_regrouped && changed_member(known.sight, from);
                 self.heard.extend((is_present && !may_have_left).then_some((node, from)));
             }
-            Fact::Observed(observation) => return self.observed(node, observation, driver.older_kinds),
+            Fact::Observed(observation) => {
+                return self.observed(node, observation, driver.older_kinds);
+            }
             Fact::Booted => self.forget(node),
             _ => {}
         }
@@ -42,10 +53,19 @@ impl Check<Fact<'_>, Known<'_>> for Releases {
 impl Releases {
     /// Judges what a node reports.
     #[inline]
-    fn observed(&mut self, node: u64, observation: &Observation, kinds: u64) -> Option<Box<Violation>> {
+    fn observed(
+        &mut self,
+        node: u64,
+        observation: &Observation,
+        kinds: u64,
+    ) -> Option<Box<Violation>> {
         let (property, what) = match observation {
-            Observation::Purged { .. } if kinds == KINDS_AT_FIRST => (Property::Liveness, "purges its log"),
-            Observation::ReadByLease { .. } if kinds < KINDS_WITH_CHANGES => (Property::Linearizability, "relies on its lease"),
+            Observation::Purged { .. } if kinds == KINDS_AT_FIRST => {
+                (Property::Liveness, "purges its log")
+            }
+            Observation::ReadByLease { .. } if kinds < KINDS_WITH_CHANGES => {
+                (Property::Linearizability, "relies on its lease")
+            }
             // A leader's snapshot leaves no choice.
             Observation::LogReplaced { .. } => {
                 self.forget(node);
@@ -58,17 +78,27 @@ impl Releases {
             _ => return None,
         };
         let (_, older) = self.heard.iter().find(|(by, _)| *by == node)?;
-        broken(property, node, &format!("{what}, and knows that node {older} runs an older release"))
+        broken(
+            property,
+            node,
+            &format!("{what}, and knows that node {older} runs an older release"),
+        )
     }
 
-    /// Judges a message that leaves a node. The driver would drop this question, and the reads would wait for ever.
+    /// Judges a message that leaves a node. The driver would drop this question, and the reads
+    /// would wait for ever.
     #[inline]
     fn sent(&self, node: u64, to: u64, message: &Message, kinds: u64) -> Option<Box<Violation>> {
-        let is_unknown = matches!(message.body, Body::RequestReadIndex { .. }) && kinds < KINDS_WITH_DETAILS;
+        let is_unknown =
+            matches!(message.body, Body::RequestReadIndex { .. }) && kinds < KINDS_WITH_DETAILS;
         if !is_unknown || !self.heard.contains(&(node, to)) {
             return None;
         }
-        broken(Property::Liveness, node, &format!("asks for a read index, and knows that node {to} runs an older release"))
+        broken(
+            Property::Liveness,
+            node,
+            &format!("asks for a read index, and knows that node {to} runs an older release"),
+        )
     }
 
     /// Forgets what a node has heard and said.

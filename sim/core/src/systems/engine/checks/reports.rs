@@ -1,5 +1,5 @@
-//! A node tells the truth about itself and its disk. It reports damage only if some disk has spoilt data, and it speaks under its
-//! present incarnation.
+//! A node tells the truth about itself and its disk. It reports damage only if some disk has spoilt
+//! data, and it speaks under its present incarnation.
 //!
 //! Not here: the claims in its messages about logs and votes ([`super::claims`]).
 
@@ -16,13 +16,25 @@ pub struct Reports;
 
 impl Check<Fact<'_>, Known<'_>> for Reports {
     #[inline(always)] // The caller knows the kind of the fact, so a single arm remains.
-    fn judge(&mut self, at @ At { node, .. }: At, fact: Fact<'_>, known: &Known<'_>) -> Option<Box<Violation>> {
+    fn judge(
+        &mut self,
+        at @ At { node, .. }: At,
+        fact: Fact<'_>,
+        known: &Known<'_>,
+    ) -> Option<Box<Violation>> {
         match fact {
             Fact::Sent { message, .. } | Fact::Greets(message) => sent(node, message, known),
             Fact::Observed(observation) => observed(at, observation, known),
             // A leader steps down first, which answers its clients.
-            Fact::Halts if known.sight.disks.went_wrong(node) && known.sight.cluster.leaders().any(|leader| leader == node) => {
-                broken(Property::Liveness, node, "halts after a disk error, and has not given up its leadership")
+            Fact::Halts
+                if known.sight.disks.went_wrong(node)
+                    && known.sight.cluster.leaders().any(|leader| leader == node) =>
+            {
+                broken(
+                    Property::Liveness,
+                    node,
+                    "halts after a disk error, and has not given up its leadership",
+                )
             }
             _ => None,
         }
@@ -34,14 +46,24 @@ fn sent(node: u64, message: &Message, known: &Known<'_>) -> Option<Box<Violation
     // A node has lost all promises of its earlier incarnations.
     let (said, present) = (message.envelope.from.incarnation, known.nodes.incarnation(node));
     if said < present {
-        let what = format!("speaks as its incarnation {said}, and began incarnation {present} with an empty disk");
+        let what = format!(
+            "speaks as its incarnation {said}, and began incarnation {present} with an empty disk"
+        );
         return broken(Property::AcknowledgedDurable, node, &what);
     }
-    if matches!(message.body, Body::SnapshotAck { damaged: true, .. }) { unexplained(node, "damage", known) } else { None }
+    if matches!(message.body, Body::SnapshotAck { damaged: true, .. }) {
+        unexplained(node, "damage", known)
+    } else {
+        None
+    }
 }
 
 #[inline]
-fn observed(At { ns, node, .. }: At, observation: &Observation, known: &Known<'_>) -> Option<Box<Violation>> {
+fn observed(
+    At { ns, node, .. }: At,
+    observation: &Observation,
+    known: &Known<'_>,
+) -> Option<Box<Violation>> {
     let disks = &known.sight.disks;
     let was_changed = |member| known.nodes.has_regrouped && changed_member(known.sight, member);
     match *observation {
@@ -54,10 +76,15 @@ fn observed(At { ns, node, .. }: At, observation: &Observation, known: &Known<'_
         Observation::Repaired { .. } => unexplained(node, "a repair", known),
         // The earlier process of a renewed member may have answered for its empty folder.
         Observation::FollowerLostEntries { follower, .. } => {
-            unexplained(node, &format!("that node {follower} has lost entries"), known).filter(|_| !was_changed(follower.0))
+            unexplained(node, &format!("that node {follower} has lost entries"), known)
+                .filter(|_| !was_changed(follower.0))
         }
-        Observation::EntriesLost { .. } => unexplained(node, "lost entries", known).filter(|_| !was_changed(node)),
-        Observation::ReplicasDiffer { .. } => broken(Property::StateMachineSafety, node, "reports a replica that differs"),
+        Observation::EntriesLost { .. } => {
+            unexplained(node, "lost entries", known).filter(|_| !was_changed(node))
+        }
+        Observation::ReplicasDiffer { .. } => {
+            broken(Property::StateMachineSafety, node, "reports a replica that differs")
+        }
         _ => None,
     }
 }
@@ -68,5 +95,9 @@ fn unexplained(node: u64, what: &str, known: &Known<'_>) -> Option<Box<Violation
     if known.sight.disks.may_have_spoilt_data() {
         return None;
     }
-    broken(Property::Recoverability, node, &format!("reports {what}, and no disk has spoilt any data"))
+    broken(
+        Property::Recoverability,
+        node,
+        &format!("reports {what}, and no disk has spoilt any data"),
+    )
 }

@@ -37,9 +37,15 @@ impl Check<Fact<'_>, Known<'_>> for Sessions {
     #[inline(always)] // The caller knows the kind of the fact, so a single arm remains.
     fn judge(&mut self, _: At, fact: Fact<'_>, _: &Known<'_>) -> Option<Box<Violation>> {
         match fact {
-            Fact::AppliedFirst { index, command } => return self.applied(index, command.map(|(session, _)| session.0)),
-            Fact::Observed(Observation::SessionDeduplicated { index, session, .. }) => self.skipped(index.0, session.0),
-            Fact::Replied { reply: Reply::Registered { session }, .. } => self.registered(session.0),
+            Fact::AppliedFirst { index, command } => {
+                return self.applied(index, command.map(|(session, _)| session.0));
+            }
+            Fact::Observed(Observation::SessionDeduplicated { index, session, .. }) => {
+                self.skipped(index.0, session.0)
+            }
+            Fact::Replied { reply: Reply::Registered { session }, .. } => {
+                self.registered(session.0)
+            }
             Fact::Replied { reply: Reply::SessionExpired, .. } => self.ended(),
             _ => {}
         }
@@ -48,7 +54,8 @@ impl Check<Fact<'_>, Known<'_>> for Sessions {
 }
 
 impl Sessions {
-    /// Judges an entry that is applied for the first time. It has a session if its command took effect.
+    /// Judges an entry that is applied for the first time. It has a session if its command took
+    /// effect.
     fn applied(&mut self, index: u64, session: Option<u64>) -> Option<Box<Violation>> {
         // A database may keep entries whose node crashed before it reported them.
         if std::mem::replace(&mut self.index, index) + 1 != index {
@@ -59,8 +66,8 @@ impl Sessions {
         let named = self.used.insert(session, Used { applied: index, named: index })?.named;
         (named < ended_at).then(|| {
             let found = format!(
-                "session {session} is open at index {index} and was last used at {named}, but session {ended} has ended, which was \
-                 used at {ended_at}"
+                "session {session} is open at index {index} and was last used at {named}, but \
+                 session {ended} has ended, which was used at {ended_at}"
             );
             Violation::new(Property::ExactlyOnce, found)
         })
@@ -111,7 +118,9 @@ mod tests {
 
     #[test]
     fn no_session_outlives_one_that_was_used_later() {
-        for (ends, continues, repeats, is_right) in [(7, 8, 0, true), (8, 7, 0, false), (8, 7, 7, true)] {
+        for (ends, continues, repeats, is_right) in
+            [(7, 8, 0, true), (8, 7, 0, false), (8, 7, 7, true)]
+        {
             let mut sessions = Sessions::default();
             for (index, session) in [(1, Some(7)), (2, Some(8)), (3, None), (4, None)] {
                 assert_eq!(sessions.applied(index, session), None);

@@ -1,7 +1,10 @@
-//! A leader sends no needless parts of snapshots. Such parts break no other rule, but they cost a real cluster its bandwidth.
+//! A leader sends no needless parts of snapshots. Such parts break no other rule, but they cost a
+//! real cluster its bandwidth.
 //!
-//! * A follower that has acknowledged all entries of a snapshot gets it only if it has reported damage.
-//! * A part is sent again only if the follower asks for it, or has answered several heartbeats in its place.
+//! * A follower that has acknowledged all entries of a snapshot gets it only if it has reported
+//!   damage.
+//! * A part is sent again only if the follower asks for it, or has answered several heartbeats in
+//!   its place.
 //!
 //! Not here: appends ([`super::pipelines`]).
 
@@ -32,11 +35,17 @@ pub struct SnapshotTransfers(BTreeMap<(u64, u64), SnapshotTransfer>);
 
 impl Check<Fact<'_>, Known<'_>> for SnapshotTransfers {
     #[inline(always)] // The caller knows the kind of the fact, so a single arm remains.
-    fn judge(&mut self, At { node, .. }: At, fact: Fact<'_>, known: &Known<'_>) -> Option<Box<Violation>> {
+    fn judge(
+        &mut self,
+        At { node, .. }: At,
+        fact: Fact<'_>,
+        known: &Known<'_>,
+    ) -> Option<Box<Violation>> {
         match fact {
             Fact::Took { from, message, .. } => self.took(node, from, message),
             Fact::Sent { to, message: Message { envelope, body: Body::Snapshot { part } } } => {
-                // A leader's records begin anew when the members change, and when a follower has lost entries.
+                // A leader's records begin anew when the members change, and when a follower has
+                // lost entries.
                 let (pipelines, term) = (&known.counts.pipelines, envelope.term.0);
                 if !pipelines.has_lost(node, to, term) {
                     let (_, matched) = pipelines.acknowledged(node, to, term);
@@ -67,10 +76,19 @@ impl SnapshotTransfers {
 
     /// Judges a part for a follower that has acknowledged the index `matched`.
     #[cold]
-    fn sent(&mut self, envelope: &Envelope, part: &SnapshotPart, matched: u64) -> Option<Box<Violation>> {
-        let (node, to, session) = (envelope.from.node.0, envelope.to.node.0, (envelope.term, envelope.session));
+    fn sent(
+        &mut self,
+        envelope: &Envelope,
+        part: &SnapshotPart,
+        matched: u64,
+    ) -> Option<Box<Violation>> {
+        let (node, to, session) =
+            (envelope.from.node.0, envelope.to.node.0, (envelope.term, envelope.session));
         let transfer = self.0.entry((node, to)).or_default();
-        let is_again = transfer.sent.replace((session, part.offset)).is_some_and(|(of, at)| of == session && at >= part.offset);
+        let is_again = transfer
+            .sent
+            .replace((session, part.offset))
+            .is_some_and(|(of, at)| of == session && at >= part.offset);
         let what = if std::mem::take(&mut transfer.heartbeats) < HEARTBEATS_MIN && is_again {
             "again, without a sign of its loss"
         } else if matched >= part.last.index.0 && !transfer.has_damage {
@@ -78,6 +96,10 @@ impl SnapshotTransfers {
         } else {
             return None;
         };
-        broken(Property::Bounded, node, &format!("sends node {to} a part of the snapshot up to {} {what}", part.last))
+        broken(
+            Property::Bounded,
+            node,
+            &format!("sends node {to} a part of the snapshot up to {} {what}", part.last),
+        )
     }
 }

@@ -1,6 +1,7 @@
 //! A start ends: it reads no place of a file again and again.
 //!
-//! No progress is demanded of a node with a damaged disk, so such a loop would pass for a node that stays out.
+//! No progress is demanded of a node with a damaged disk, so such a loop would pass for a node that
+//! stays out.
 //! Not here: the reasons for a halt ([`crate::run::sight::disks`]).
 
 use std::collections::BTreeMap;
@@ -22,10 +23,17 @@ pub struct Starts {
 
 impl Check<Fact<'_>, Known<'_>> for Starts {
     #[inline(always)] // The caller knows the kind of the fact, so a single arm remains.
-    fn judge(&mut self, At { node, .. }: At, fact: Fact<'_>, known: &Known<'_>) -> Option<Box<Violation>> {
+    fn judge(
+        &mut self,
+        At { node, .. }: At,
+        fact: Fact<'_>,
+        known: &Known<'_>,
+    ) -> Option<Box<Violation>> {
         match fact {
             Fact::Booted => self.booted(node),
-            Fact::DiskBegan(what) if !known.sight.cluster.get(node)?.running => return self.disk_began(node, what),
+            Fact::DiskBegan(what) if !known.sight.cluster.get(node)?.running => {
+                return self.disk_began(node, what);
+            }
             _ => {}
         }
         None
@@ -46,7 +54,11 @@ impl Starts {
         if *reads <= READS_MAX {
             return None;
         }
-        broken(Property::Recoverability, node, &format!("does not finish its start, and reads {file} again and again"))
+        broken(
+            Property::Recoverability,
+            node,
+            &format!("does not finish its start, and reads {file} again and again"),
+        )
     }
 }
 
@@ -58,7 +70,10 @@ mod tests {
     fn only_one_start_that_reads_the_same_place_too_often_is_a_violation() {
         let read = |offset| DiskOp::Read { file: "snapshot".into(), offset, len: 512 };
         let mut starts = Starts::default();
-        assert!((0..READS_MAX).all(|_| [1, 2].iter().all(|node| starts.disk_began(*node, &read(0)).is_none())));
+        assert!(
+            (0..READS_MAX)
+                .all(|_| [1, 2].iter().all(|node| starts.disk_began(*node, &read(0)).is_none()))
+        );
         assert!(starts.disk_began(1, &read(512)).is_none());
         starts.booted(2);
         assert!(starts.disk_began(2, &read(0)).is_none());

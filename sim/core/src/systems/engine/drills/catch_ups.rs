@@ -1,12 +1,14 @@
-//! A drill of a whole node: it starts on a copy of its disk and catches up with a scripted leader, while one thing goes wrong.
+//! A drill of a whole node: it starts on a copy of its disk and catches up with a scripted leader,
+//! while one thing goes wrong.
 //!
 //! 1. A leader sends a membership change and one part of a snapshot. It finishes neither.
 //! 2. The next leader replaces the tail of the log, by entries or by its snapshot.
 //! 3. The node takes a snapshot on order, loses power, and starts again.
 //! 4. Its state must equal that of a node which got only the entries.
 //!
-//! A run's faults seldom hit one particular rename or read. A trial picks the kind of operation first, so rare ones are hit as
-//! often as common ones. Not here: the node and its mishaps ([`super::lone_node`]).
+//! A run's faults seldom hit one particular rename or read. A trial picks the kind of operation
+//! first, so rare ones are hit as often as common ones. Not here: the node and its mishaps
+//! ([`super::lone_node`]).
 
 use bytes::Bytes;
 use squall_raft::applier::StateMachine;
@@ -46,7 +48,8 @@ struct Script {
     config: Config,
     /// The last entry of the state from which the node starts.
     first: LogIndex,
-    /// The first leader's append: the last entry of the log, and entries that make the node a witness.
+    /// The first leader's append: the last entry of the log, and entries that make the node a
+    /// witness.
     detour: (LogId, Entries),
     /// The last entry of the log that stays.
     kept: LogId,
@@ -54,19 +57,31 @@ struct Script {
     entries: Entries,
     /// The last of them.
     last: LogId,
-    /// The leader's snapshot of all of them, and the offset at which the leader gives it up and sends the entries.
+    /// The leader's snapshot of all of them, and the offset at which the leader gives it up and
+    /// sends the entries.
     snapshot: Option<(Bytes, u64)>,
 }
 
-/// Holds the drill with the intact disk of a node that is down. `machine` makes an empty state machine.
-pub(super) fn judge<M: StateMachine>(disk: &Disk, config: &Config, machine: &dyn Fn() -> M, key: u64) -> Result<(), String> {
+/// Holds the drill with the intact disk of a node that is down. `machine` makes an empty state
+/// machine.
+pub(super) fn judge<M: StateMachine>(
+    disk: &Disk,
+    config: &Config,
+    machine: &dyn Fn() -> M,
+    key: u64,
+) -> Result<(), String> {
     let config = Config { initialize: false, apply_time_ns: (0, 0), ..config.clone() };
     let mut model = LoneNode::boot(disk, &config, machine, key);
     // Other drills and the run itself judge a start without a mishap.
-    let Some(mut script) = model.settle().ok().and_then(|()| Script::draw(&mut model, disk, &config)) else { return Ok(()) };
+    let Some(mut script) =
+        model.settle().ok().and_then(|()| Script::draw(&mut model, disk, &config))
+    else {
+        return Ok(());
+    };
     let started = model.disk().clone();
     let is_witness = |members: &Configuration| members.is_witness(config.me.node);
-    let has_been_witness = is_witness(&config.membership) || model.node.core().is_some_and(|core| is_witness(core.membership()));
+    let has_been_witness = is_witness(&config.membership)
+        || model.node.core().is_some_and(|core| is_witness(core.membership()));
     if let Err(error) = script.append(&mut model).and_then(|()| order_snapshot(&mut model)) {
         // The tail may hold a change that a witness cannot follow.
         return if has_been_witness { Ok(()) } else { Err(format!("by entries: {error}")) };
@@ -80,19 +95,25 @@ pub(super) fn judge<M: StateMachine>(disk: &Disk, config: &Config, machine: &dyn
     let trial = |mishap: Option<(usize, Mishap)>| {
         let mut node = LoneNode::boot(&started, &script.config, machine, key);
         node.mishap = mishap;
-        let judged = script.play(&mut node, mishap.is_some()).and_then(|found| same("the index and the digest", found, expected));
+        let judged = script
+            .play(&mut node, mishap.is_some())
+            .and_then(|found| same("the index and the digest", found, expected));
         judged.map(|()| node.operations).map_err(|error| match mishap {
-            Some((before, mishap)) => format!("with the mishap {mishap:?} after {before} operations: {error}"),
+            Some((before, mishap)) => {
+                format!("with the mishap {mishap:?} after {before} operations: {error}")
+            }
             None => format!("without a mishap: {error}"),
         })
     };
     let operations = trial(None)?;
-    (0..TRIALS).try_for_each(|number| trial(draw_mishap(&operations, mix(key, number, 0, 0, 1))).map(drop))
+    (0..TRIALS)
+        .try_for_each(|number| trial(draw_mishap(&operations, mix(key, number, 0, 0, 1))).map(drop))
 }
 
 /// Draws a kind of operation, one operation of that kind, and its mishap.
 fn draw_mishap(operations: &[OpKind], key: u64) -> Option<(usize, Mishap)> {
-    let pick = |field, count: usize| usize::try_from(mix(key, field, 0, 0, 0)).ok()?.checked_rem(count);
+    let pick =
+        |field, count: usize| usize::try_from(mix(key, field, 0, 0, 0)).ok()?.checked_rem(count);
     let mut kinds = Vec::new();
     for kind in operations {
         if !kinds.contains(kind) {
@@ -100,9 +121,11 @@ fn draw_mishap(operations: &[OpKind], key: u64) -> Option<(usize, Mishap)> {
         }
     }
     let kind = kinds[pick(0, kinds.len())?];
-    let places: Vec<usize> = (0..operations.len()).filter(|place| operations[*place] == kind).collect();
+    let places: Vec<usize> =
+        (0..operations.len()).filter(|place| operations[*place] == kind).collect();
     let place = places[pick(1, places.len())?];
-    let is_read = kind.0 == std::mem::discriminant(&DiskOp::Read { file: "".into(), offset: 0, len: 0 });
+    let is_read =
+        kind.0 == std::mem::discriminant(&DiskOp::Read { file: "".into(), offset: 0, len: 0 });
     Some(match pick(2, 4)? {
         1.. if is_read => (place, Mishap::WrongRead),
         0 => (place, Mishap::Error),
@@ -112,15 +135,26 @@ fn draw_mishap(operations: &[OpKind], key: u64) -> Option<(usize, Mishap)> {
 }
 
 impl Script {
-    /// Draws a history that fits a node which has just started. `None` if a snapshot on its disk is of another history.
-    fn draw<M: StateMachine>(node: &mut LoneNode<'_, M>, disk: &Disk, config: &Config) -> Option<Self> {
+    /// Draws a history that fits a node which has just started. `None` if a snapshot on its disk is
+    /// of another history.
+    fn draw<M: StateMachine>(
+        node: &mut LoneNode<'_, M>,
+        disk: &Disk,
+        config: &Config,
+    ) -> Option<Self> {
         let (dropped, count) = (node.draw(8), 1 + node.draw(3));
         let core = node.node.core().filter(|core| !core.log().is_damaged())?;
-        if disk.names().any(|file| matches!(Owner::of(file), Owner::Snapshot(last) if last.index > core.commit_index())) {
+        if disk.names().any(|file| {
+            matches!(
+                Owner::of(file), Owner::Snapshot(last) if last.index > core.commit_index()
+            )
+        }) {
             return None;
         }
         let (end, term) = (core.log().last(), core.hard_state().term.next());
-        let kept = core.log().id_at(LogIndex(end.index.0.saturating_sub(dropped)).max(core.commit_index()))?;
+        let kept = core
+            .log()
+            .id_at(LogIndex(end.index.0.saturating_sub(dropped)).max(core.commit_index()))?;
         let entries = entries_after(kept, term.next(), (0..count).map(|_| Payload::Noop));
         let detour = (end, entries_after(end, term, rejoin_as_witness(core).unwrap_or_default()));
         Some(Self {
@@ -134,7 +168,8 @@ impl Script {
         })
     }
 
-    /// Draws the way to the same state. The leader's snapshot is that of a node which has got there.
+    /// Draws the way to the same state. The leader's snapshot is that of a node which has got
+    /// there.
     fn vary<M: StateMachine>(&mut self, model: &mut LoneNode<'_, M>) {
         let read = DiskOp::Read { file: file_name(self.last), offset: 0, len: u64::MAX };
         if let Ok(DiskReply::Bytes(file)) = model.disk().clone().execute(&read, Stamp::default()) {
@@ -151,13 +186,22 @@ impl Script {
     }
 
     /// Plays the script. Returns the applied index and the digest of the state at its end.
-    fn play<M: StateMachine>(&self, node: &mut LoneNode<'_, M>, has_mishap: bool) -> Result<Option<(LogIndex, u64)>, String> {
+    fn play<M: StateMachine>(
+        &self,
+        node: &mut LoneNode<'_, M>,
+        has_mishap: bool,
+    ) -> Result<Option<(LogIndex, u64)>, String> {
         node.settle()?;
         let ((prev, entries), former) = (self.detour.clone(), Term(self.last.term.0 - 1));
         self.send(node, former, Body::Append { prev, entries, commit: LogIndex(0) })?;
         if node.draw(2) == 0 {
             let last = LogId { term: former, index: prev.index.next() };
-            let part = SnapshotPart { last, file_bytes: 1 << 20, offset: 0, bytes: Bytes::from_static(&[0]) };
+            let part = SnapshotPart {
+                last,
+                file_bytes: 1 << 20,
+                offset: 0,
+                bytes: Bytes::from_static(&[0]),
+            };
             self.send(node, former, Body::Snapshot { part: Box::new(part) })?;
         }
         node.jobs = [Jobs::Run, Jobs::Last, Jobs::Wait][usize::try_from(node.draw(3)).unwrap_or(0)];
@@ -182,7 +226,8 @@ impl Script {
         Ok(node.node.applier().map(|applier| (applier.applied(), applier.digest())))
     }
 
-    /// Returns whether the node has acknowledged the last entry, and has a snapshot of it if its state machine has any.
+    /// Returns whether the node has acknowledged the last entry, and has a snapshot of it if its
+    /// state machine has any.
     fn catch_up<M: StateMachine>(&self, node: &mut LoneNode<'_, M>) -> Result<bool, String> {
         let is_whole = self.transfer(node)?;
         if !is_whole {
@@ -191,14 +236,15 @@ impl Script {
         node.jobs = Jobs::Run;
         node.settle()?;
         let acknowledgement = Body::Appended { matched: self.last.index };
-        let has_all =
-            node.told.iter().any(|told| matches!(told, Effect::Send { message, .. } if message.body == acknowledgement));
+        let has_all = node.told.iter().any(
+            |told| matches!(told, Effect::Send { message, .. } if message.body == acknowledgement),
+        );
         let has_snapshot = order_snapshot(node)? == Some(self.last.index);
         Ok(has_all && has_snapshot == self.snapshot.is_some())
     }
 
-    /// Sends the parts that the node asks for. Its disk may stall at first. Returns whether the leader has kept to its snapshot until
-    /// the end.
+    /// Sends the parts that the node asks for. Its disk may stall at first. Returns whether the
+    /// leader has kept to its snapshot until the end.
     fn transfer<M: StateMachine>(&self, node: &mut LoneNode<'_, M>) -> Result<bool, String> {
         let Some((file, given_up_at)) = &self.snapshot else { return Ok(false) };
         let (last, file_bytes, mut offset, mut session) = (self.last, file.len() as u64, 0, 0);
@@ -207,42 +253,64 @@ impl Script {
             if offset >= *given_up_at {
                 return Ok(false);
             }
-            let [from, to] = [offset, file_bytes.min(offset + self.config.limits.append_bytes_max)].map(usize::try_from);
+            let [from, to] = [offset, file_bytes.min(offset + self.config.limits.append_bytes_max)]
+                .map(usize::try_from);
             let bytes = file.slice(from.unwrap_or(0)..to.unwrap_or(0));
             let heard = node.told.len();
-            // Halfway, the leader begins a new replication session. It ignores the answers of the old one.
+            // Halfway, the leader begins a new replication session. It ignores the answers of the
+            // old one.
             session = session.max(u32::from(offset >= file_bytes / 2));
             let part = Box::new(SnapshotPart { last, file_bytes, offset, bytes });
-            deliver(node, Envelope { session, ..envelope(&self.config, last.term) }, Body::Snapshot { part })?;
+            deliver(
+                node,
+                Envelope { session, ..envelope(&self.config, last.term) },
+                Body::Snapshot { part },
+            )?;
             node.node.audit()?;
             if sent >= stalls_for {
                 take_steps(node)?;
             }
             for told in &node.told[heard..] {
                 match told {
-                    Effect::Send { message: Message { body: Body::SnapshotAck { offset: next, .. }, envelope }, .. }
-                        if envelope.session == session =>
-                    {
-                        offset = *next
-                    }
-                    Effect::Send { message: Message { body: Body::Appended { matched }, envelope }, .. }
-                        if (envelope.term, *matched) == (last.term, last.index) =>
-                    {
+                    Effect::Send {
+                        message: Message { body: Body::SnapshotAck { offset: next, .. }, envelope },
+                        ..
+                    } if envelope.session == session => offset = *next,
+                    Effect::Send {
+                        message: Message { body: Body::Appended { matched }, envelope },
+                        ..
+                    } if (envelope.term, *matched) == (last.term, last.index) => {
                         return Ok(true);
                     }
                     _ => {}
                 }
             }
         }
-        Err(format!("gets {SENT_MAX} parts of a snapshot, and still asks for offset {offset} of {file_bytes}"))
+        Err(format!(
+            "gets {SENT_MAX} parts of a snapshot, and still asks for offset {offset} of \
+             {file_bytes}"
+        ))
     }
 
     fn append<M: StateMachine>(&self, node: &mut LoneNode<'_, M>) -> Result<(), String> {
-        self.send(node, self.last.term, Body::Append { prev: self.kept, entries: self.entries.clone(), commit: self.last.index })
+        self.send(
+            node,
+            self.last.term,
+            Body::Append {
+                prev: self.kept,
+                entries: self.entries.clone(),
+                commit: self.last.index,
+            },
+        )
     }
 
     /// Delivers a message, and lets the node work.
-    fn send<M: StateMachine>(&self, node: &mut LoneNode<'_, M>, term: Term, body: Body) -> Result<(), String> {
+    fn send<M: StateMachine>(
+        &self,
+        node: &mut LoneNode<'_, M>,
+        term: Term,
+        body: Body,
+    ) -> Result<(), String> {
         deliver(node, envelope(&self.config, term), body).and_then(|()| take_steps(node))
     }
 }
@@ -253,7 +321,11 @@ pub(super) fn envelope(config: &Config, term: Term) -> Envelope {
     Envelope { cluster: config.cluster, from, to, term, ..Envelope::default() }
 }
 
-pub(super) fn deliver<M: StateMachine>(node: &mut LoneNode<'_, M>, envelope: Envelope, body: Body) -> Result<(), String> {
+pub(super) fn deliver<M: StateMachine>(
+    node: &mut LoneNode<'_, M>,
+    envelope: Envelope,
+    body: Body,
+) -> Result<(), String> {
     node.handle(Input::Message { from: LEADER, message: Message { envelope, body } })
 }
 
@@ -266,19 +338,28 @@ fn take_steps<M: StateMachine>(node: &mut LoneNode<'_, M>) -> Result<(), String>
 }
 
 /// Returns the last index of the snapshot that the node says it has taken.
-pub(super) fn order_snapshot<M: StateMachine>(node: &mut LoneNode<'_, M>) -> Result<Option<LogIndex>, String> {
+pub(super) fn order_snapshot<M: StateMachine>(
+    node: &mut LoneNode<'_, M>,
+) -> Result<Option<LogIndex>, String> {
     node.settle()?;
     let (heard, boots) = (node.told.len(), node.boots);
     node.handle(Input::Request { id: RequestId(1), request: Request::Snapshot })?;
     node.settle()?;
-    match node.told[heard..].iter().find_map(|told| if let Effect::Reply { reply, .. } = told { Some(reply) } else { None }) {
+    match node.told[heard..]
+        .iter()
+        .find_map(|told| if let Effect::Reply { reply, .. } = told { Some(reply) } else { None })
+    {
         Some(Reply::SnapshotTaken { index } | Reply::NothingNew { index }) => Ok(Some(*index)),
         None if node.boots == boots => Err("does not answer a request for a snapshot".to_owned()),
         _ => Ok(None),
     }
 }
 
-pub(super) fn entries_after(prev: LogId, term: Term, payloads: impl IntoIterator<Item = Payload>) -> Entries {
+pub(super) fn entries_after(
+    prev: LogId,
+    term: Term,
+    payloads: impl IntoIterator<Item = Payload>,
+) -> Entries {
     let entry = |(index, payload)| Entry { id: LogId { term, index: LogIndex(index) }, payload };
     (prev.index.0 + 1..).zip(payloads).map(entry).collect()
 }

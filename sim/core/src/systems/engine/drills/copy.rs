@@ -36,7 +36,9 @@ impl DiskCopy {
     /// Executes an operation as far as the page cache.
     pub fn execute_unsynced(&mut self, op: &DiskOp) -> Result<DiskReply, DiskError> {
         match op.clone() {
-            DiskOp::WriteSync { file, offset, bytes } => self.execute(&DiskOp::Write { file, offset, bytes }),
+            DiskOp::WriteSync { file, offset, bytes } => {
+                self.execute(&DiskOp::Write { file, offset, bytes })
+            }
             DiskOp::Sync { .. } | DiskOp::SyncDir => Ok(DiskReply::Done),
             op => self.execute(&op),
         }
@@ -44,7 +46,9 @@ impl DiskCopy {
 
     /// Executes an operation that must succeed.
     pub fn demand(&mut self, op: &DiskOp) -> Result<DiskReply, String> {
-        self.execute(op).map_err(|error| format!("found a disk operation that ends with {error:?}, expected a valid one"))
+        self.execute(op).map_err(|error| {
+            format!("found a disk operation that ends with {error:?}, expected a valid one")
+        })
     }
 
     /// The content of a file; nothing if it is missing.
@@ -55,12 +59,14 @@ impl DiskCopy {
         }
     }
 
-    /// Recovers the log, with all payloads. Then it repeats term and vote, so that the loss of the last frame changes nothing.
+    /// Recovers the log, with all payloads. Then it repeats term and vote, so that the loss of the
+    /// last frame changes nothing.
     pub fn start(&mut self) -> Result<Recovered, StoreError> {
         self.start_and_skip(0)
     }
 
-    /// As [`Self::start`]. Before the repetition, one frame repeats the old term, and one has a term that is higher by so many.
+    /// As [`Self::start`]. Before the repetition, one frame repeats the old term, and one has a
+    /// term that is higher by so many.
     pub fn start_and_skip(&mut self, terms: u64) -> Result<Recovered, StoreError> {
         self.stamp.boot += 1;
         let (boot, mut ops) = (BootNumber(self.stamp.boot), Vec::new());
@@ -92,18 +98,23 @@ impl DiskCopy {
         });
     }
 
-    /// Recovers the log up to the change with this number, and cuts the power before that change is synced.
+    /// Recovers the log up to the change with this number, and cuts the power before that change is
+    /// synced.
     pub fn start_until(&mut self, mut changes: u64, key: u64) {
         self.start_by(|copy, what| {
             (changes > 0).then(|| {
-                changes -= u64::from(matches!(what, DiskOp::Write { .. } | DiskOp::WriteSync { .. } | DiskOp::Rename { .. }));
+                changes -= u64::from(matches!(
+                    what,
+                    DiskOp::Write { .. } | DiskOp::WriteSync { .. } | DiskOp::Rename { .. }
+                ));
                 if changes == 0 { copy.execute_unsynced(what) } else { copy.execute(what) }
             })
         });
         self.disk.tear_unsynced(key);
     }
 
-    /// Recovers the log until it makes a file. Returns whether the room that was set aside is still taken then.
+    /// Recovers the log until it makes a file. Returns whether the room that was set aside is still
+    /// taken then.
     pub fn writes_beside_reserve(mut self) -> bool {
         let mut makes_file = false;
         self.start_by(|copy, what| {
@@ -114,7 +125,10 @@ impl DiskCopy {
     }
 
     /// Recovers the log for as long as `execute` has results.
-    fn start_by(&mut self, mut execute: impl FnMut(&mut Self, &DiskOp) -> Option<Result<DiskReply, DiskError>>) {
+    fn start_by(
+        &mut self,
+        mut execute: impl FnMut(&mut Self, &DiskOp) -> Option<Result<DiskReply, DiskError>>,
+    ) {
         self.stamp.boot += 1;
         let mut ops = Vec::new();
         let mut wal = Wal::boot(self.options, BootNumber(self.stamp.boot), &mut ops);
@@ -126,7 +140,11 @@ impl DiskCopy {
     }
 
     /// Executes operations until the store has none left. Returns its last event.
-    fn work(&mut self, wal: &mut Wal, ops: &mut Vec<(OpId, DiskOp)>) -> Result<Option<StoreEvent>, StoreError> {
+    fn work(
+        &mut self,
+        wal: &mut Wal,
+        ops: &mut Vec<(OpId, DiskOp)>,
+    ) -> Result<Option<StoreEvent>, StoreError> {
         let (mut queue, mut last) = (VecDeque::new(), None);
         loop {
             queue.extend(ops.drain(..));

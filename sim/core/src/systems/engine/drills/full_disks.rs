@@ -1,7 +1,9 @@
-//! A drill of a whole node: others take the rest of its disk for ever, and a scripted leader sends entries as fast as it takes them.
+//! A drill of a whole node: others take the rest of its disk for ever, and a scripted leader sends
+//! entries as fast as it takes them.
 //!
-//! The node may halt, and is started again. It must make room by snapshots, though its settings ask for none. A run cannot show
-//! that, because its disks get their room back. Not here: the node ([`super::lone_node`]).
+//! The node may halt, and is started again. It must make room by snapshots, though its settings ask
+//! for none. A run cannot show that, because its disks get their room back. Not here: the node
+//! ([`super::lone_node`]).
 
 use squall_raft::applier::StateMachine;
 use squall_raft::config::Config;
@@ -22,7 +24,8 @@ const ENTRIES: u64 = 24;
 /// The most starts after the first one.
 const RESTARTS_MAX: u32 = 3;
 
-/// Holds the drill with the disk of a follower. Its log ends with `last`, and a snapshot covers all of it.
+/// Holds the drill with the disk of a follower. Its log ends with `last`, and a snapshot covers all
+/// of it.
 pub(super) fn judge<M: StateMachine>(
     disk: &Disk,
     config: &Config,
@@ -31,7 +34,8 @@ pub(super) fn judge<M: StateMachine>(
 ) -> Result<(), String> {
     let mut config = config.clone();
     (config.log.segment_bytes, config.log.preallocate) = (SEGMENT_BYTES, true);
-    (config.snapshots.entries, config.snapshots.bytes, config.snapshots.trailing_entries) = (0, 0, key % 2 * ENTRIES);
+    (config.snapshots.entries, config.snapshots.bytes, config.snapshots.trailing_entries) =
+        (0, 0, key % 2 * ENTRIES);
     // A state machine that is lent to jobs falls behind the log.
     config.apply_time_ns = (0, key / 2 % 2);
     let mut node = LoneNode::boot(disk, &config, machine, key);
@@ -44,8 +48,13 @@ pub(super) fn judge<M: StateMachine>(
     node.settle()
 }
 
-/// Sends one more entry, and again after each start. Returns as soon as it is durable, while a snapshot may still be in flight.
-fn append<M: StateMachine>(node: &mut LoneNode<'_, M>, config: &Config, last: &mut LogId) -> Result<(), String> {
+/// Sends one more entry, and again after each start. Returns as soon as it is durable, while a
+/// snapshot may still be in flight.
+fn append<M: StateMachine>(
+    node: &mut LoneNode<'_, M>,
+    config: &Config,
+    last: &mut LogId,
+) -> Result<(), String> {
     let (prev, commit) = (*last, last.index.next());
     last.index = commit;
     let (mut told_boot, first_boot) = (0, node.boots);

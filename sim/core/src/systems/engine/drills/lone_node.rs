@@ -1,7 +1,8 @@
-//! A whole node on a copy of a disk, without a cluster and without time. Its disk and its state machine work in a drawn order.
+//! A whole node on a copy of a disk, without a cluster and without time. Its disk and its state
+//! machine work in a drawn order.
 //!
-//! One operation may meet a mishap. The node then starts again, if it must. Not here: the messages that it gets
-//! ([`super::catch_ups`]).
+//! One operation may meet a mishap. The node then starts again, if it must. Not here: the messages
+//! that it gets ([`super::catch_ups`]).
 
 use std::mem::{Discriminant, discriminant};
 
@@ -9,7 +10,9 @@ use squall_raft::applier::StateMachine;
 use squall_raft::config::Config;
 use squall_raft::node::{Job, Node, NodeConfig};
 use squall_raft::observation::Observation;
-use squall_raft::process::{Boot, DiskError, DiskOp, DiskReply, Effect, Effects, Input, Process as _};
+use squall_raft::process::{
+    Boot, DiskError, DiskOp, DiskReply, Effect, Effects, Input, Process as _,
+};
 use squall_raft::store::names::Owner;
 use squall_raft::types::{BootNumber, LocalTime};
 
@@ -31,7 +34,8 @@ pub(super) type OpKind = (Discriminant<DiskOp>, bool);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Mishap {
     Error,
-    /// A read gives a wrong byte, and the medium is intact. A start takes that for rot if it reads the log, so those reads are spared.
+    /// A read gives a wrong byte, and the medium is intact. A start takes that for rot if it reads
+    /// the log, so those reads are spared.
     WrongRead,
     Kill,
     PowerLoss,
@@ -68,7 +72,8 @@ pub(super) struct LoneNode<'a, M: StateMachine> {
     may_halt: bool,
     /// The last boot that may halt, once the disk is full.
     full_until_boot: Option<u32>,
-    /// True if a failed operation was a sync of the folder. The kernel may have dropped any new name, and no later sync would tell.
+    /// True if a failed operation was a sync of the folder. The kernel may have dropped any new
+    /// name, and no later sync would tell.
     must_halt: bool,
     key: u64,
     draws: u64,
@@ -79,7 +84,12 @@ impl<'a, M: StateMachine> LoneNode<'a, M> {
     pub fn boot(disk: &Disk, config: &'a Config, machine: &'a dyn Fn() -> M, key: u64) -> Self {
         let (mut device, mut effects) = (Device::with_copy_of(disk, key), Effects::default());
         device.inflict(0, DiskFault::Reorder);
-        let node = boot(&mut device, NodeConfig { raft: config.clone(), machine: machine() }, 1, &mut effects);
+        let node = boot(
+            &mut device,
+            NodeConfig { raft: config.clone(), machine: machine() },
+            1,
+            &mut effects,
+        );
         let (told, operations) = (Vec::new(), Vec::new());
         Self {
             node,
@@ -139,7 +149,11 @@ impl<'a, M: StateMachine> LoneNode<'a, M> {
         if self.work(STEPS_MAX)? {
             return Err("never comes to rest".to_owned());
         }
-        if self.must_halt { Err("continues after a sync of its folder has failed".to_owned()) } else { self.node.audit() }
+        if self.must_halt {
+            Err("continues after a sync of its folder has failed".to_owned())
+        } else {
+            self.node.audit()
+        }
     }
 
     /// Takes so many steps. Returns whether there was work for all of them.
@@ -165,12 +179,25 @@ impl<'a, M: StateMachine> LoneNode<'a, M> {
     }
 
     fn end_operation(&mut self) {
-        let mishap = self.mishap.take_if(|(before, _)| *before == self.operations.len()).map(|(_, mishap)| mishap);
+        let mishap = self
+            .mishap
+            .take_if(|(before, _)| *before == self.operations.len())
+            .map(|(_, mishap)| mishap);
         match mishap {
-            Some(Mishap::Kill | Mishap::PowerLoss) => return self.restart(mishap == Some(Mishap::PowerLoss)),
+            Some(Mishap::Kill | Mishap::PowerLoss) => {
+                return self.restart(mishap == Some(Mishap::PowerLoss));
+            }
             Some(Mishap::Error) => {
                 let error = DiskError::Io;
-                self.device.inflict(1, DiskFault::Errors { on: Kinds::ALL, error, times: Some(1), outside_atlas: false });
+                self.device.inflict(
+                    1,
+                    DiskFault::Errors {
+                        on: Kinds::ALL,
+                        error,
+                        times: Some(1),
+                        outside_atlas: false,
+                    },
+                );
                 self.may_halt = true;
             }
             Some(Mishap::WrongRead) | None => {}
@@ -183,7 +210,11 @@ impl<'a, M: StateMachine> LoneNode<'a, M> {
             && (self.node.core().is_some() || matches!(Owner::of(file), Owner::Snapshot(_)))
         {
             let mut wrong = bytes.to_vec();
-            wrong.iter_mut().skip(usize::try_from(self.draw(128)).unwrap_or(0)).take(1).for_each(|byte| *byte ^= 1);
+            wrong
+                .iter_mut()
+                .skip(usize::try_from(self.draw(128)).unwrap_or(0))
+                .take(1)
+                .for_each(|byte| *byte ^= 1);
             *bytes = wrong.into();
         }
         self.node.handle(NOW, Input::DiskDone { op: issued.op, result }, &mut self.effects);
@@ -196,25 +227,36 @@ impl<'a, M: StateMachine> LoneNode<'a, M> {
                 Effect::Disk { what: DiskOp::Create { file }, .. }
                     if matches!(Owner::of(&file), Owner::UnfinishedSnapshot(_))
                         && !self.may_halt
-                        && self.device.disk().names().any(|file| Owner::of(file) == Owner::Reserve) =>
+                        && self
+                            .device
+                            .disk()
+                            .names()
+                            .any(|file| Owner::of(file) == Owner::Reserve) =>
                 {
                     return Err(
-                        "begins a snapshot beside the room that was set aside for it, so a full disk would stop it".to_owned()
+                        "begins a snapshot beside the room that was set aside for it, so a full \
+                         disk would stop it"
+                            .to_owned(),
                     );
                 }
                 Effect::Disk { op, what } => _ = self.device.issue(op, what),
                 Effect::Halt { reason } => halt = Some(reason),
-                Effect::Observe(Observation::StateLost { .. }) => return Err("loses its state".to_owned()),
-                Effect::Observe(Observation::RotFound { id }) => return Err(format!("takes the intact entry {id} for rotten")),
+                Effect::Observe(Observation::StateLost { .. }) => {
+                    return Err("loses its state".to_owned());
+                }
+                Effect::Observe(Observation::RotFound { id }) => {
+                    return Err(format!("takes the intact entry {id} for rotten"));
+                }
                 Effect::Observe(_) => {}
                 effect => self.told.push(effect),
             }
         }
         match halt {
             None => Ok(()),
-            Some(reason) if !self.may_halt && self.full_until_boot < Some(self.boots) => {
-                Err(self.node.store_error().map_or_else(|| format!("halts: {reason}"), |error| format!("halts: {error}")))
-            }
+            Some(reason) if !self.may_halt && self.full_until_boot < Some(self.boots) => Err(self
+                .node
+                .store_error()
+                .map_or_else(|| format!("halts: {reason}"), |error| format!("halts: {error}"))),
             Some(_) => {
                 let loses_power = self.draw(2) == 0;
                 self.restart(loses_power);
@@ -224,7 +266,12 @@ impl<'a, M: StateMachine> LoneNode<'a, M> {
     }
 }
 
-fn boot<M: StateMachine>(device: &mut Device, config: NodeConfig<M>, count: u32, effects: &mut Effects<Node<M>>) -> Node<M> {
+fn boot<M: StateMachine>(
+    device: &mut Device,
+    config: NodeConfig<M>,
+    count: u32,
+    effects: &mut Effects<Node<M>>,
+) -> Node<M> {
     let number = BootNumber(FIRST_BOOT + count);
     device.begin_boot(number.0);
     let lends_machine = config.raft.apply_time_ns.1 > 0;

@@ -1,11 +1,13 @@
-//! Crashes that could have happened: a copy of a running node's disk loses power in the middle of an operation on the log.
+//! Crashes that could have happened: a copy of a running node's disk loses power in the middle of
+//! an operation on the log.
 //!
-//! Real faults seldom hit the one step of a rotation or a start that is unsafe, and then seldom tear the sector that shows it. So
-//! a drill picks rare steps, and tears every unsynced write. In some trials the process is killed first, and the power fails
-//! during the next starts.
+//! Real faults seldom hit the one step of a rotation or a start that is unsafe, and then seldom
+//! tear the sector that shows it. So a drill picks rare steps, and tears every unsynced write. In
+//! some trials the process is killed first, and the power fails during the next starts.
 //!
-//! The log has one change in flight. So each trial must end with one of two logs: the one with all unsynced changes, or the one with
-//! none. Not here: whether a node acknowledges too early (`systems::engine::judge::shadow`).
+//! The log has one change in flight. So each trial must end with one of two logs: the one with all
+//! unsynced changes, or the one with none. Not here: whether a node acknowledges too early
+//! (`systems::engine::judge::shadow`).
 
 use std::collections::BTreeMap;
 
@@ -22,13 +24,15 @@ use super::copy::DiskCopy;
 use super::same;
 use crate::entropy::v1::{between, mix};
 
-/// The trials of a drill. The first one has no interrupted start, and each further one has one more.
+/// The trials of a drill. The first one has no interrupted start, and each further one has one
+/// more.
 const TRIALS: u64 = 3;
 
 /// The most drills in a run. Each one reads the log about eight times.
 const DRILLS_MAX: u32 = 10;
 
-/// The nth step of its kind has a drill with a chance of one in n times this: without an event before it, and after one.
+/// The nth step of its kind has a drill with a chance of one in n times this: without an event
+/// before it, and after one.
 const ONE_IN: (u64, u64) = (12, 6);
 
 /// The operations for which an event counts.
@@ -80,11 +84,15 @@ impl Steps {
     pub fn picks(&mut self, node: u64, op: &DiskOp, key: u64) -> bool {
         let Some(kind) = kind(op).filter(|_| self.picked < DRILLS_MAX) else { return false };
         let (step, left) = self.last.entry(node).or_default();
-        *step = Step { kinds: [step.kinds[1], step.kinds[2], kind], event: step.event.filter(|_| *left > 0) };
+        *step = Step {
+            kinds: [step.kinds[1], step.kinds[2], kind],
+            event: step.event.filter(|_| *left > 0),
+        };
         *left = left.saturating_sub(1);
         let seen = self.seen.entry(*step).or_default();
         *seen += 1;
-        let is_picked = key.is_multiple_of(*seen * if step.event.is_none() { ONE_IN.0 } else { ONE_IN.1 });
+        let is_picked =
+            key.is_multiple_of(*seen * if step.event.is_none() { ONE_IN.0 } else { ONE_IN.1 });
         self.picked += u32::from(is_picked);
         is_picked
     }
@@ -108,8 +116,14 @@ fn kind(op: &DiskOp) -> Option<u8> {
     }
 }
 
-/// Judges crashes during an operation. With `needs_snapshot`, a whole snapshot must cover the purged entries.
-pub(super) fn judge(mut disk: DiskCopy, op: &DiskOp, needs_snapshot: bool, key: u64) -> Result<(), String> {
+/// Judges crashes during an operation. With `needs_snapshot`, a whole snapshot must cover the
+/// purged entries.
+pub(super) fn judge(
+    mut disk: DiskCopy,
+    op: &DiskOp,
+    needs_snapshot: bool,
+    key: u64,
+) -> Result<(), String> {
     if disk.execute_unsynced(op).is_err() {
         return Ok(()); // It depends on an operation that is still under way.
     }
@@ -117,14 +131,21 @@ pub(super) fn judge(mut disk: DiskCopy, op: &DiskOp, needs_snapshot: bool, key: 
     without.disk.lose_unsynced();
     let without = match without.start() {
         Err(StoreError::NoLog { .. }) => return Ok(()), // The first segment is being made.
-        started => {
-            started.map_err(|error| format!("after the loss of all unsynced changes, a start refuses the log: {error}"))?
-        }
+        started => started.map_err(|error| {
+            format!("after the loss of all unsynced changes, a start refuses the log: {error}")
+        })?,
     };
-    let with = disk.clone().start().map_err(|error| format!("after a kill, a start refuses the log: {error}"))?;
+    let with = disk
+        .clone()
+        .start()
+        .map_err(|error| format!("after a kill, a start refuses the log: {error}"))?;
     let expected = [facts(&without), facts(&with)];
     (0..TRIALS).try_for_each(|starts| {
-        let what = if starts == 0 { "a power loss".to_owned() } else { format!("a kill and {starts} starts that lost power") };
+        let what = if starts == 0 {
+            "a power loss".to_owned()
+        } else {
+            format!("a kill and {starts} starts that lost power")
+        };
         trial(disk.clone(), starts, mix(key, starts, 0, 0, 0), &expected, needs_snapshot)
             .map_err(|error| format!("after {what}, {error}"))
     })
@@ -137,7 +158,13 @@ fn facts(recovered: &Recovered) -> Facts {
     (recovered.hard_state, recovered.log.head(), recovered.log.last())
 }
 
-fn trial(mut disk: DiskCopy, starts: u64, key: u64, expected: &[Facts], needs_snapshot: bool) -> Result<(), String> {
+fn trial(
+    mut disk: DiskCopy,
+    starts: u64,
+    key: u64,
+    expected: &[Facts],
+    needs_snapshot: bool,
+) -> Result<(), String> {
     if starts == 0 {
         disk.disk.tear_unsynced(key);
     }
@@ -147,19 +174,34 @@ fn trial(mut disk: DiskCopy, starts: u64, key: u64, expected: &[Facts], needs_sn
     let recovered = disk.start().map_err(|error| format!("a start refuses the log: {error}"))?;
     let found = facts(&recovered);
     if !expected.contains(&found) {
-        return Err(format!("found {found:?} as term, vote and ends of the log, expected one of {expected:?}"));
+        return Err(format!(
+            "found {found:?} as term, vote and ends of the log, expected one of {expected:?}"
+        ));
     }
     same("the entry before the log", recovered.log.head(), recovered.purged)?;
     if recovered.log.is_damaged() {
         return Err("found damaged entries, and nothing has rotted".to_owned());
     }
-    if recovered.published.as_ref().map(|snapshot| snapshot.last.index).unwrap_or_default() < recovered.purged.index {
-        return Err(format!("found the log purged up to {}, and it names no snapshot of that", recovered.purged));
+    if recovered.published.as_ref().map(|snapshot| snapshot.last.index).unwrap_or_default()
+        < recovered.purged.index
+    {
+        return Err(format!(
+            "found the log purged up to {}, and it names no snapshot of that",
+            recovered.purged
+        ));
     }
-    let is_whole = |last| read_snapshot::<SnapshotFault>(last, &mut |op| disk.execute(op), |_| Ok(())).is_ok();
-    let mut covering = recovered.snapshots.iter().map(|(last, _)| *last).filter(|last| last.index >= recovered.purged.index);
+    let is_whole =
+        |last| read_snapshot::<SnapshotFault>(last, &mut |op| disk.execute(op), |_| Ok(())).is_ok();
+    let mut covering = recovered
+        .snapshots
+        .iter()
+        .map(|(last, _)| *last)
+        .filter(|last| last.index >= recovered.purged.index);
     if needs_snapshot && recovered.purged != LogId::default() && !covering.any(is_whole) {
-        return Err(format!("found the log purged up to {}, and no whole snapshot of that", recovered.purged));
+        return Err(format!(
+            "found the log purged up to {}, and no whole snapshot of that",
+            recovered.purged
+        ));
     }
     Ok(())
 }

@@ -1,4 +1,5 @@
-//! The planner of `squall wal repair` must judge a folder as a start does, and its changes must bring the log that it forecasts.
+//! The planner of `squall wal repair` must judge a folder as a start does, and its changes must
+//! bring the log that it forecasts.
 
 use squall_raft::log_view::View;
 use squall_raft::process::DiskOp;
@@ -23,7 +24,10 @@ pub(super) fn judge(mut disk: DiskCopy) -> Result<Option<Repaired>, String> {
         match planner.step(disk.demand(&op)?) {
             Next::Do(next) => op = next,
             Next::Plan(plan) => break plan,
-            Next::Hopeless(error) => return same("the error of a start", disk.start().err(), Some(error)).map(|()| None),
+            Next::Hopeless(error) => {
+                return same("the error of a start", disk.start().err(), Some(error))
+                    .map(|()| None);
+            }
         }
     };
     if let Some(remedy) = plan.remedies.first() {
@@ -36,16 +40,22 @@ pub(super) fn judge(mut disk: DiskCopy) -> Result<Option<Repaired>, String> {
         };
         ops.iter().try_for_each(|op| disk.demand(op).map(drop))?;
     }
-    let recovered = disk.start().map_err(|error| format!("a start refuses the repaired log: {error}"))?;
+    let recovered =
+        disk.start().map_err(|error| format!("a start refuses the repaired log: {error}"))?;
     compare(&plan.forecast, &recovered)?;
     Ok(Some(Repaired { disk, plan, recovered }))
 }
 
 fn compare(forecast: &Forecast, recovered: &Recovered) -> Result<(), String> {
     let log = &recovered.log;
-    let damaged = log.iter().filter(|(_, payload)| matches!(payload, View::Damaged(_))).map(|(id, _)| id);
+    let damaged =
+        log.iter().filter(|(_, payload)| matches!(payload, View::Damaged(_))).map(|(id, _)| id);
     same("the forecast of term and vote", forecast.hard_state, recovered.hard_state)?;
-    same("the forecast of the log's ends", (forecast.purged, forecast.last), (recovered.purged, log.last().index))?;
+    same(
+        "the forecast of the log's ends",
+        (forecast.purged, forecast.last),
+        (recovered.purged, log.last().index),
+    )?;
     same("the forecast of the number of entries", forecast.entries, log.iter().count() as u64)?;
     same("the forecast of the damaged entries", &forecast.damaged, &damaged.collect())?;
     same("the forecast of the snapshot", &forecast.published, &recovered.published)?;

@@ -1,6 +1,8 @@
-//! Follows which start of each member a node hears. A node drops the messages of a start until that start has greeted it.
+//! Follows which start of each member a node hears. A node drops the messages of a start until that
+//! start has greeted it.
 //!
-//! The other judges must not count a dropped message as heard. Not here: whether a node was right to refuse another one.
+//! The other judges must not count a dropped message as heard. Not here: whether a node was right
+//! to refuse another one.
 
 use std::collections::BTreeMap;
 
@@ -14,8 +16,8 @@ pub struct Admissions {
     heard: BTreeMap<(u64, u64), BootNumber>,
     /// The `boot` in the messages of each node's present start.
     present: BTreeMap<u64, BootNumber>,
-    /// The last delivery, if its start was not heard: the receiver, the sender and the message. A member of an older release
-    /// does not greet, so it is admitted by its first message.
+    /// The last delivery, if its start was not heard: the receiver, the sender and the message. A
+    /// member of an older release does not greet, so it is admitted by its first message.
     unheard: Option<(u64, u64, Message)>,
 }
 
@@ -29,14 +31,21 @@ impl Admissions {
         is_heard && !is_greeting
     }
 
-    /// Notes that a node hears another start, or none. Returns the message that it takes now, if one has led to that.
-    pub fn admitted(&mut self, node: u64, member: u64, start: Option<BootNumber>) -> Option<Message> {
+    /// Notes that a node hears another start, or none. Returns the message that it takes now, if
+    /// one has led to that.
+    pub fn admitted(
+        &mut self,
+        node: u64,
+        member: u64,
+        start: Option<BootNumber>,
+    ) -> Option<Message> {
         match start {
             Some(start) => self.heard.insert((node, member), start),
             None => self.heard.remove(&(node, member)),
         };
-        let is_it =
-            |(by, from, message): &mut (u64, u64, Message)| (*by, *from, Some(message.envelope.boot)) == (node, member, start);
+        let is_it = |(by, from, message): &mut (u64, u64, Message)| {
+            (*by, *from, Some(message.envelope.boot)) == (node, member, start)
+        };
         self.unheard.take_if(is_it).map(|(.., message)| message)
     }
 
@@ -54,7 +63,8 @@ impl Admissions {
     /// Returns whether a node has started anew, and nobody hears that start yet.
     #[cfg(test)]
     pub fn is_unheard(&self, node: u64) -> bool {
-        let mut tags = self.heard.iter().filter(|((_, from), _)| *from == node).map(|(_, tag)| tag).peekable();
+        let mut tags =
+            self.heard.iter().filter(|((_, from), _)| *from == node).map(|(_, tag)| tag).peekable();
         tags.peek().is_some() && tags.all(|tag| Some(tag) != self.present.get(&node))
     }
 

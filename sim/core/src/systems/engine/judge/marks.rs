@@ -1,6 +1,7 @@
 //! The marks of our engine, for bare nodes and for handles.
 //!
-//! Not here: the marks of any system ([`crate::run::sight::marks`]), and those of events for triggers (`reports`).
+//! Not here: the marks of any system ([`crate::run::sight::marks`]), and those of events for
+//! triggers (`reports`).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +16,8 @@ use crate::scenario::Mark;
 /// The records after these marks.
 #[derive(Clone, Debug)]
 pub struct EngineMarks {
-    /// For each sender and each receiver: the term of the last entries that were sent, and their highest index.
+    /// For each sender and each receiver: the term of the last entries that were sent, and their
+    /// highest index.
     sent: Vec<Vec<(u64, u64)>>,
     /// Commands that will be sent again after their answer, by session and number.
     late: BTreeSet<(u64, u64)>,
@@ -26,7 +28,11 @@ pub struct EngineMarks {
 impl EngineMarks {
     pub fn new(nodes: u64) -> Self {
         let row = Vec::from_iter((0..nodes).map(|_| (0, 0)));
-        Self { sent: vec![row.clone(); row.len()], late: BTreeSet::new(), of_limits: BTreeMap::new() }
+        Self {
+            sent: vec![row.clone(); row.len()],
+            late: BTreeSet::new(),
+            of_limits: BTreeMap::new(),
+        }
     }
 
     /// Records that an answered command of a session will be sent again.
@@ -38,11 +44,16 @@ impl EngineMarks {
         marks.hit_if(matches!(message.body, Body::Forward { .. }), Mark::ProposalForwarded);
         if let Body::Append { entries, .. } = &message.body
             && let (Some(first), Some(last)) = (entries.first(), entries.last())
-            && let Some(before) = self.sent.get_mut(position(from)).and_then(|row| row.get_mut(position(to)))
+            && let Some(before) =
+                self.sent.get_mut(position(from)).and_then(|row| row.get_mut(position(to)))
         {
             let term = message.envelope.term.0;
             marks.hit_if(before.0 == term && first.id.index.0 <= before.1, Mark::EntriesResent);
-            *before = if before.0 == term { (term, before.1.max(last.id.index.0)) } else { (term, last.id.index.0) };
+            *before = if before.0 == term {
+                (term, before.1.max(last.id.index.0))
+            } else {
+                (term, last.id.index.0)
+            };
         }
     }
 
@@ -50,7 +61,8 @@ impl EngineMarks {
     pub fn observed(&mut self, node: u64, observation: &Observation, sight: &mut Sight) {
         let marks = &mut sight.marks;
         match *observation {
-            Observation::SessionDeduplicated { session, sequence, .. } => self.deduplicated(session.0, sequence, marks),
+            Observation::SessionDeduplicated { session, sequence, .. } =>
+                self.deduplicated(session.0, sequence, marks),
             Observation::LimitBound { limit } => self.limit_bound(limit, marks),
             Observation::Refused { reason } => {
                 marks.hit_if(reason == Refusal::LeaderIsAlive, Mark::VoteRequestIgnored);
@@ -70,8 +82,10 @@ impl EngineMarks {
             Observation::CampaignOrdered { .. } => marks.hit(Mark::OperatorCampaigned),
             Observation::SessionsExpired { .. } => marks.hit(Mark::SessionExpired),
             Observation::SnapshotDropped { .. } => marks.hit(Mark::SnapshotDropped),
-            Observation::Restored { .. } if sight.recovered.contains(&node) => marks.hit(Mark::RestoredFromSnapshot),
-            Observation::Restored { .. } => marks.hit_if(sight.disks.is_broken(node), Mark::DamageReplaced),
+            Observation::Restored { .. }
+                if sight.recovered.contains(&node) => marks.hit(Mark::RestoredFromSnapshot),
+            Observation::Restored { .. } =>
+                marks.hit_if(sight.disks.is_broken(node), Mark::DamageReplaced),
             // Only the checks care for these.
             Observation::FollowerLostEntries { .. }
             | Observation::Repaired { .. }
@@ -107,7 +121,9 @@ impl EngineMarks {
 /// The mark of a limit has the same name, such as `sessions_bound` for `sessions_max`.
 fn mark_of(limit: Limit) -> Option<Mark> {
     let name = limit.name().trim_end_matches("_max");
-    [name, name.trim_end_matches("_bytes")].into_iter().find_map(|name| Mark::from_name(&format!("{name}_bound")))
+    [name, name.trim_end_matches("_bytes")]
+        .into_iter()
+        .find_map(|name| Mark::from_name(&format!("{name}_bound")))
 }
 
 #[cfg(test)]
@@ -117,7 +133,8 @@ mod tests {
     /// No scenario reaches the limit on answers: clients wait for few answers at once.
     #[test]
     fn every_limit_has_a_mark_except_one() {
-        let without: Vec<_> = Limit::ALL.into_iter().filter(|limit| mark_of(*limit).is_none()).collect();
+        let without: Vec<_> =
+            Limit::ALL.into_iter().filter(|limit| mark_of(*limit).is_none()).collect();
         assert_eq!(without, [Limit::SessionAnswers]);
     }
 }

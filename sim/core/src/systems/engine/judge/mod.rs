@@ -1,7 +1,9 @@
-//! The observer of a run of our engine. It translates events for the checks, the marks and the triggers.
+//! The observer of a run of our engine. It translates events for the checks, the marks and the
+//! triggers.
 //!
-//! It never stops a run: it keeps a violation as a value until the run asks for it. Not here: the checks themselves
-//! ([`super::checks`], [`crate::systems::raft`]), and the clients' history ([`crate::run::finish`]).
+//! It never stops a run: it keeps a violation as a value until the run asks for it. Not here: the
+//! checks themselves ([`super::checks`], [`crate::systems::raft`]), and the clients' history
+//! ([`crate::run::finish`]).
 
 mod admissions;
 mod marks;
@@ -52,20 +54,24 @@ pub struct Judge {
     raft: AnyRaft,
     pub(super) counts: Counts,
     pub(super) checks: Checks,
-    /// Nodes that have started with a log that no node has written in this form: the node, the time, and the last index that its
-    /// disk had promised.
+    /// Nodes that have started with a log that no node has written in this form: the node, the
+    /// time, and the last index that its disk had promised.
     pub(super) doubtful: Vec<(u64, u64, u64)>,
-    /// The index at which each command was applied, by session and number. It is kept only if the history needs the log's order.
+    /// The index at which each command was applied, by session and number. It is kept only if the
+    /// history needs the log's order.
     pub(super) applied_at: BTreeMap<(u64, u64), u64>,
-    /// Nodes whose members may have changed since the last step. Nobody is listed before the first change.
+    /// Nodes whose members may have changed since the last step. Nobody is listed before the first
+    /// change.
     pub(super) regrouped: Vec<u64>,
-    /// Snapshots since the last step, if the members have ever changed: the node, and the last entry.
+    /// Snapshots since the last step, if the members have ever changed: the node, and the last
+    /// entry.
     pub(super) saved: Vec<(u64, LogId)>,
     /// True if a node has taken a light snapshot since the last step.
     pub(super) has_persisted: bool,
     /// Rare events since the last step, with their nodes and times.
     pub(super) to_audit: Vec<(u64, u64, Observation)>,
-    /// Changes of the disks that have begun since the last step, with their nodes. They are kept only for drills.
+    /// Changes of the disks that have begun since the last step, with their nodes. They are kept
+    /// only for drills.
     pub(super) disk_ops: Option<Vec<(u64, DiskOp)>>,
     /// The fastest clock so far, and the jumps of all clocks together.
     clocks: (u32, u64),
@@ -115,14 +121,17 @@ impl Nodes {
         self.lives.get(position(node)).copied().unwrap_or_default()
     }
 
-    /// Returns whether a leader may have begun its record of a follower anew, since that one has acknowledged an index.
+    /// Returns whether a leader may have begun its record of a follower anew, since that one has
+    /// acknowledged an index.
     pub fn may_forget(&self, sight: &Sight, leader: u64, follower: u64, acknowledged: u64) -> bool {
         acknowledged < self.changed_at[position(leader)] && changed_member(sight, follower)
     }
 
     /// True if a node runs the first release, which has no snapshots and repairs nobody.
     pub fn runs_first_release(&self, node: u64) -> bool {
-        self.driver.is_some_and(|driver| driver.older_kinds == KINDS_AT_FIRST && driver.is_older(position(node), self.boot(node)))
+        self.driver.is_some_and(|driver| {
+            driver.older_kinds == KINDS_AT_FIRST && driver.is_older(position(node), self.boot(node))
+        })
     }
 }
 
@@ -166,16 +175,23 @@ impl Judge {
     }
 
     /// Shows a fact to all checks of the engine.
-    #[inline(always)] // The caller knows the kind of the fact, so only the checks that care for it remain.
+    // The caller knows the kind of the fact, so only the checks that care for it remain.
+    #[inline(always)]
     fn check(&mut self, at: At, fact: Fact<'_>) {
         let is_on = self.sight.watch.checks;
         let first = if is_on { self.counts.judge(at, fact, &()) } else { None };
-        let known = Known { sight: &self.sight, raft: &self.raft.checks.raft, nodes: &self.nodes, counts: &self.counts };
+        let known = Known {
+            sight: &self.sight,
+            raft: &self.raft.checks.raft,
+            nodes: &self.nodes,
+            counts: &self.counts,
+        };
         if is_on {
             let second = self.checks.judge(at, fact, &known);
             self.sight.found(first.or(second));
         } else if matches!(fact, Fact::Asked { .. } | Fact::Replied { .. } | Fact::Ended) {
-            // A run ends only when every request has its answer, so these count even without checks.
+            // A run ends only when every request has its answer, so these count even without
+            // checks.
             self.checks.obligations.judge(at, fact, &known);
         }
     }
@@ -195,7 +211,8 @@ impl Judge {
     /// Notes the members by which a node counts quorums.
     pub(super) fn know_members(&mut self, at: At, members: &Configuration) {
         let ids = |nodes: &[NodeId]| nodes.iter().map(|node| node.0).collect();
-        let sets = [members.voters(), members.outgoing()].into_iter().filter(|voters| !voters.is_empty());
+        let sets =
+            [members.voters(), members.outgoing()].into_iter().filter(|voters| !voters.is_empty());
         self.raft.checks.raft.know_voters(at.node, sets.map(ids).collect());
         self.check_rare(at, Fact::Members(members));
     }
@@ -206,9 +223,15 @@ impl Judge {
         (now_ns / 1_000_000 + 1).saturating_mul(rate_ppm.into()).saturating_add(jumps_ns)
     }
 
-    /// Notes that an operator error gives a node an earlier folder. From now on the node is held to the promises of that one. All that
-    /// the cluster has committed still counts.
-    pub(super) fn went_back(&mut self, at: At, mut shadow: ShadowLog, disk: &Disk, is_impostor: bool) {
+    /// Notes that an operator error gives a node an earlier folder. From now on the node is held to
+    /// the promises of that one. All that the cluster has committed still counts.
+    pub(super) fn went_back(
+        &mut self,
+        at: At,
+        mut shadow: ShadowLog,
+        disk: &Disk,
+        is_impostor: bool,
+    ) {
         self.forget_promises(at, true);
         self.raft.checks.raft.excuse_last_ack(at.node);
         shadow.read_anew(disk, &mut |seen| self.see(at, &seen));
@@ -231,9 +254,13 @@ impl Judge {
             return self.check_rare(at, Fact::Greets(message));
         }
         match message.body.promise() {
-            Promise::Vote => self.see(at, &Seen::VoteSent { node, term, candidate: message.envelope.to.node.0 }),
+            Promise::Vote => {
+                self.see(at, &Seen::VoteSent { node, term, candidate: message.envelope.to.node.0 })
+            }
             Promise::OwnVote => self.see(at, &Seen::VoteSent { node, term, candidate: node }),
-            Promise::Log(matched) if matched.0 > 0 => self.see(at, &Seen::AckSent { node, term, index: matched.0 }),
+            Promise::Log(matched) if matched.0 > 0 => {
+                self.see(at, &Seen::AckSent { node, term, index: matched.0 })
+            }
             Promise::Log(_) | Promise::Nothing => {}
         }
         self.check(at, Fact::Sent { to, message });
@@ -250,7 +277,8 @@ impl Judge {
     fn heard(&mut self, at: At, from: u64, message: &Message) {
         // A node with another disk does not hear what was meant for it before.
         let is_meant = message.envelope.to.incarnation >= self.nodes.incarnation(at.node);
-        if let Some(view) = self.sight.cluster.get(at.node).filter(|view| view.running && is_meant) {
+        if let Some(view) = self.sight.cluster.get(at.node).filter(|view| view.running && is_meant)
+        {
             self.check(at, Fact::Took { from, term: view.term, message });
         }
     }
@@ -276,19 +304,25 @@ impl Judge {
             return;
         }
         // A batch is synced by its own write, and other syncs belong to recoveries.
-        let is_zeroing = matches!(what, DiskOp::Sync { .. }) && self.sight.cluster.get(at.node).is_some_and(|view| view.running);
+        let is_zeroing = matches!(what, DiskOp::Sync { .. })
+            && self.sight.cluster.get(at.node).is_some_and(|view| view.running);
         self.sight.marks.hit_if(is_zeroing, Mark::LogZeroedAhead);
         self.sight.marks.hit_if(is_rotation(what), Mark::SegmentRotated);
         if let Some(file) = what.synced_file().filter(|_| self.sight.watch.disks) {
             let shadow = &mut self.nodes.shadows[position(at.node)];
-            shadow.follow(file, disk.synced_from(), disk, &mut |seen| self.raft.see(at, &seen, &mut self.sight));
+            shadow.follow(file, disk.synced_from(), disk, &mut |seen| {
+                self.raft.see(at, &seen, &mut self.sight)
+            });
         }
     }
 
     /// Handles the end of a process.
     fn ended(&mut self, at @ At { node, .. }: At, has_lost_power: bool) {
         let is_running = self.sight.cluster.get(node).is_some_and(|view| view.running);
-        if has_lost_power && is_running && self.raft.logs.last_index(node) > self.nodes.last_on_disk(node) {
+        if has_lost_power
+            && is_running
+            && self.raft.logs.last_index(node) > self.nodes.last_on_disk(node)
+        {
             self.sight.marked(Mark::PowerLostBetweenAppendAndFsync);
         }
         self.see(at, &Seen::Stopped { node });
@@ -309,22 +343,35 @@ impl<S: StateMachine> Judging<Node<S>> for Judge {
 }
 
 impl<S: StateMachine> Observer<Node<S>> for Judge {
-    /// Always inlined: who reports an event knows its kind, so a single arm remains, and the event is never built in memory.
+    /// Always inlined: who reports an event knows its kind, so a single arm remains, and the event
+    /// is never built in memory.
     #[inline(always)]
     fn event(&mut self, at_ns: u64, number: u64, event: WorldEvent<'_, Node<S>>) {
         let at = |node: NodeId| At { ns: at_ns, event: number, node: node.0 };
         let is_on = self.sight.watch.checks;
         match event {
             WorldEvent::Observed { node, observation } => self.observed(at(node), observation),
-            WorldEvent::Sent { from, to, message, .. } if is_on => self.sent(at(from), to.0, message),
-            WorldEvent::Delivered { from, to, message, .. } if is_on => self.arrived(at(to), from.0, message),
-            WorldEvent::DiskStarted { node, what, .. } if is_on => self.disk_started(at(node), what),
+            WorldEvent::Sent { from, to, message, .. } if is_on => {
+                self.sent(at(from), to.0, message)
+            }
+            WorldEvent::Delivered { from, to, message, .. } if is_on => {
+                self.arrived(at(to), from.0, message)
+            }
+            WorldEvent::DiskStarted { node, what, .. } if is_on => {
+                self.disk_started(at(node), what)
+            }
             WorldEvent::DiskDone { node, what, result, disk, .. } if is_on => {
                 self.disk_done(at(node), what, result.is_ok(), disk)
             }
-            WorldEvent::RequestDelivered { client, handle, to, request, .. } => self.asked(at(to), (client, handle), request),
-            WorldEvent::Replied { client, handle, from, reply, .. } => self.replied(at(from), (client, handle), reply),
-            WorldEvent::RepliedToNobody { from, id, .. } => self.check_rare(at(from), Fact::RepliedToNobody(id.0)),
+            WorldEvent::RequestDelivered { client, handle, to, request, .. } => {
+                self.asked(at(to), (client, handle), request)
+            }
+            WorldEvent::Replied { client, handle, from, reply, .. } => {
+                self.replied(at(from), (client, handle), reply)
+            }
+            WorldEvent::RepliedToNobody { from, id, .. } => {
+                self.check_rare(at(from), Fact::RepliedToNobody(id.0))
+            }
             WorldEvent::Booted { node, boot } => {
                 self.nodes.admissions.booted(node.0);
                 self.nodes.boots[position(node.0)] = boot.number.0.into();
@@ -337,7 +384,9 @@ impl<S: StateMachine> Observer<Node<S>> for Judge {
                 self.ended(at(node), false);
             }
             WorldEvent::DiskTouched { node, .. } => self.check_rare(at(node), Fact::DiskTouched),
-            WorldEvent::DiskFaulted { node, fault: DiskFault::Replace, .. } => self.forget_promises(at(node), false),
+            WorldEvent::DiskFaulted { node, fault: DiskFault::Replace, .. } => {
+                self.forget_promises(at(node), false)
+            }
             WorldEvent::Resumed { node, .. } => {
                 self.check_rare(at(node), Fact::Resumed);
                 self.check_rare(at(node), Fact::LostTrack);
@@ -346,9 +395,14 @@ impl<S: StateMachine> Observer<Node<S>> for Judge {
                 self.clocks.1 = self.clocks.1.saturating_add(by_ns);
                 self.check_rare(at(node), Fact::LostTrack);
             }
-            WorldEvent::ClockRateSet { node, rate_ppm: 0 } => self.check_rare(at(node), Fact::LostTrack),
-            WorldEvent::ClockRateSet { rate_ppm, .. } => self.clocks.0 = self.clocks.0.max(rate_ppm),
-            // The other events change the conditions of a run, or nodes and clients notice them. Only their effects are judged.
+            WorldEvent::ClockRateSet { node, rate_ppm: 0 } => {
+                self.check_rare(at(node), Fact::LostTrack)
+            }
+            WorldEvent::ClockRateSet { rate_ppm, .. } => {
+                self.clocks.0 = self.clocks.0.max(rate_ppm)
+            }
+            // The other events change the conditions of a run, or nodes and clients notice them.
+            // Only their effects are judged.
             _ => {}
         }
         self.sight.event(at_ns, &event);
@@ -360,5 +414,8 @@ impl<S: StateMachine> Observer<Node<S>> for Judge {
 
 /// True if a new segment gets its name, and it is not the first one of a log.
 pub fn is_rotation(what: &DiskOp) -> bool {
-    matches!(what, DiskOp::Rename { to, .. } if SegmentId::parse(to).is_some_and(|segment| segment.base.0 > 1))
+    matches!(
+        what,
+        DiskOp::Rename { to, .. } if SegmentId::parse(to).is_some_and(|segment| segment.base.0 > 1)
+    )
 }

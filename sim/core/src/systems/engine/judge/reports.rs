@@ -14,14 +14,20 @@ use crate::systems::raft::role_of;
 impl Judge {
     /// Passes an observation on. The cluster still shows the node's previous state to the checks.
     pub(super) fn observed(&mut self, at: At, observation: &Observation) {
-        // Most observations are about single entries. They say nothing about leaderships and members.
+        // Most observations are about single entries. They say nothing about leaderships and
+        // members.
         match *observation {
             Observation::Appended { id, hash } => {
-                self.see(at, &Seen::Append { node: at.node, index: id.index.0, term: id.term.0, hash });
+                self.see(
+                    at,
+                    &Seen::Append { node: at.node, index: id.index.0, term: id.term.0, hash },
+                );
                 self.check(at, Fact::Appended);
                 self.sight.happened(Event::Append, at.node);
             }
-            Observation::Applied { index, digest, command } => self.applied(at, index, digest, command),
+            Observation::Applied { index, digest, command } => {
+                self.applied(at, index, digest, command)
+            }
             _ => {
                 self.check(at, Fact::Observed(observation));
                 if self.sight.watch.checks && is_rare(observation) {
@@ -33,7 +39,13 @@ impl Judge {
     }
 
     #[inline]
-    fn applied(&mut self, at @ At { node, .. }: At, LogIndex(index): LogIndex, digest: u64, command: Option<(SessionId, u64)>) {
+    fn applied(
+        &mut self,
+        at @ At { node, .. }: At,
+        LogIndex(index): LogIndex,
+        digest: u64,
+        command: Option<(SessionId, u64)>,
+    ) {
         if self.sight.applied_last.is_none_or(|(.., highest)| highest < index) {
             self.sight.applied_last = Some((at.ns, node, index));
             self.check(at, Fact::AppliedFirst { index, command });
@@ -55,7 +67,8 @@ impl Judge {
             Observation::Recovered { term, vote, last, hash, torn_bytes } => {
                 if is_on {
                     self.sight.marks.hit_if(torn_bytes > 0, Mark::TornTailRepaired);
-                    let started = self.started(at, (term.0, vote.map(|vote| vote.0)), (last.index.0, hash));
+                    let started =
+                        self.started(at, (term.0, vote.map(|vote| vote.0)), (last.index.0, hash));
                     self.see(at, &started);
                 }
                 if self.nodes.boot(node) > 1 {
@@ -82,7 +95,11 @@ impl Judge {
             }
             Observation::Truncated { last, .. } => {
                 self.may_have_regrouped(node);
-                let is_candidate = self.sight.cluster.get(node).is_some_and(|view| view.role == RoleKind::Candidate);
+                let is_candidate = self
+                    .sight
+                    .cluster
+                    .get(node)
+                    .is_some_and(|view| view.role == RoleKind::Candidate);
                 self.sight.marks.hit_if(is_on && is_candidate, Mark::DamagedTailRemoved);
                 self.see(at, &Seen::Truncate { node, last_index: last.0 });
                 self.sight.happened(Event::Truncate, node);
@@ -96,11 +113,20 @@ impl Judge {
                 *changed_at = index.0.max(*changed_at);
                 self.nodes.has_regrouped = true;
                 self.may_have_regrouped(node);
-                self.reached(if is_joint { Mark::TwoSetsOfVoters } else { Mark::MembersChanged }, Event::MembersChanged, node);
+                self.reached(
+                    if is_joint { Mark::TwoSetsOfVoters } else { Mark::MembersChanged },
+                    Event::MembersChanged,
+                    node,
+                );
             }
             Observation::TookOver { .. } => {
-                let from_witness = self.sight.cluster.leader().is_some_and(|leader| leader > self.nodes.replicas);
-                self.reached(if from_witness { Mark::WitnessLed } else { Mark::LeadershipHandedOver }, Event::TookOver, node);
+                let from_witness =
+                    self.sight.cluster.leader().is_some_and(|leader| leader > self.nodes.replicas);
+                self.reached(
+                    if from_witness { Mark::WitnessLed } else { Mark::LeadershipHandedOver },
+                    Event::TookOver,
+                    node,
+                );
             }
             Observation::Mended { .. } => self.reached(Mark::DamageMended, Event::Mended, node),
             Observation::Purged { .. } => self.reached(Mark::LogPurged, Event::Purge, node),
@@ -136,7 +162,9 @@ impl Judge {
                 self.sight.marks.hit_if(self.doubtful.len() < doubts, Mark::RotReported);
                 self.see(at, &Seen::Repaired { node, index: id.index.0, term: id.term.0, hash });
             }
-            Observation::Restored { index, digest } => self.see(at, &Seen::Apply { node, index: index.0, digest }),
+            Observation::Restored { index, digest } => {
+                self.see(at, &Seen::Apply { node, index: index.0, digest })
+            }
             Observation::Admitted { member, start } => {
                 if let Some(message) = self.nodes.admissions.admitted(node, member.0, start) {
                     self.heard(at, member.0, &message);
@@ -151,7 +179,8 @@ impl Judge {
         self.sight.happened(event, node);
     }
 
-    /// Looks at a node's members again after this step, because a truncation or a snapshot may have brought others.
+    /// Looks at a node's members again after this step, because a truncation or a snapshot may have
+    /// brought others.
     fn may_have_regrouped(&mut self, node: u64) {
         if self.nodes.has_regrouped {
             self.regrouped.push(node);
@@ -159,12 +188,21 @@ impl Judge {
         }
     }
 
-    /// The state from which a node started. A node must report missing entries if its media are damaged, and its log
-    /// reaches the promised index but was never written in this form. Such a node is noted in `doubtful`, and the
-    /// run checks its report later.
-    fn started(&mut self, at: At, (term, vote): (u64, Option<u64>), (last_index, last_hash): (u64, u64)) -> Seen {
-        let (node, boot, promised) = (at.node, self.nodes.boot(at.node), self.nodes.last_on_disk(at.node));
-        if !self.sight.disks.is_broken(node) || last_index < promised || self.raft.checks.raft.has_seen(last_index, last_hash) {
+    /// The state from which a node started. A node must report missing entries if its media are
+    /// damaged, and its log reaches the promised index but was never written in this form. Such a
+    /// node is noted in `doubtful`, and the run checks its report later.
+    fn started(
+        &mut self,
+        at: At,
+        (term, vote): (u64, Option<u64>),
+        (last_index, last_hash): (u64, u64),
+    ) -> Seen {
+        let (node, boot, promised) =
+            (at.node, self.nodes.boot(at.node), self.nodes.last_on_disk(at.node));
+        if !self.sight.disks.is_broken(node)
+            || last_index < promised
+            || self.raft.checks.raft.has_seen(last_index, last_hash)
+        {
             return Seen::Started { node, boot, term, vote, last_index, last_hash };
         }
         self.doubtful.push((node, at.ns, promised));
@@ -175,8 +213,8 @@ impl Judge {
 /// True for an event whose code seldom runs, and changes much.
 const fn is_rare(observation: &Observation) -> bool {
     use Observation::{
-        LogReplaced, MembersChanged, Mended, Purged, Recovered, RoleChanged, RotFound, SnapshotDropped, SnapshotTaken,
-        StatePersisted, Truncated,
+        LogReplaced, MembersChanged, Mended, Purged, Recovered, RoleChanged, RotFound,
+        SnapshotDropped, SnapshotTaken, StatePersisted, Truncated,
     };
     matches!(
         observation,

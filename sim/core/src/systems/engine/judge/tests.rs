@@ -11,7 +11,8 @@ use crate::scenario::Scenario;
 
 fn judge() -> Judge {
     let scenario =
-        Scenario::parse("brief.ron", r#"Scenario(nodes: 3, safety: "2s", clients: [Kv()])"#).expect("a valid scenario");
+        Scenario::parse("brief.ron", r#"Scenario(nodes: 3, safety: "2s", clients: [Kv()])"#)
+            .expect("a valid scenario");
     Judge::new(&Plan::draw("brief", &scenario, 7), Watch { checks: true, ..Watch::default() })
 }
 
@@ -28,7 +29,10 @@ fn data_that_is_lost_without_a_fault_is_a_violation() {
         judge.observed(at(8, 1), &found);
         assert_eq!(judge.violation(), None, "a write went astray on this disk");
         judge.observed(at(9, 2), &found);
-        assert_eq!(judge.violation().map(|violation| violation.property), Some(Property::Recoverability));
+        assert_eq!(
+            judge.violation().map(|violation| violation.property),
+            Some(Property::Recoverability)
+        );
     }
 }
 
@@ -61,8 +65,10 @@ fn members_are_looked_at_again_after_a_truncation_or_a_snapshot() {
 #[test]
 fn a_running_node_heeds_each_message_or_has_a_reason() {
     let mut judge = judge();
-    let heartbeat =
-        Message { envelope: Envelope { term: Term(4), ..Envelope::default() }, body: Body::Heartbeat { commit: LogIndex(0) } };
+    let heartbeat = Message {
+        envelope: Envelope { term: Term(4), ..Envelope::default() },
+        body: Body::Heartbeat { commit: LogIndex(0) },
+    };
     let property = |judge: &Judge| judge.violation().map(|violation| violation.property);
     judge.arrived(at(1, 2), 3, &heartbeat);
     judge.arrived(at(2, 1), 3, &heartbeat);

@@ -1,4 +1,5 @@
-//! The steps of a snapshot that triggers count. Nodes do not report them, so they are read from messages and disk operations.
+//! The steps of a snapshot that triggers count. Nodes do not report them, so they are read from
+//! messages and disk operations.
 //!
 //! Not here: the events that nodes report (`reports`).
 
@@ -18,10 +19,14 @@ pub(super) fn step<M: StateMachine>(event: &WorldEvent<'_, Node<M>>) -> Option<(
         WorldEvent::Sent { from, message, .. } if matches!(message.body, Body::Snapshot { .. }) => {
             Some((Event::SnapshotPartSent, from.0))
         }
-        WorldEvent::Delivered { to, message, .. } if matches!(message.body, Body::Snapshot { .. }) => {
+        WorldEvent::Delivered { to, message, .. }
+            if matches!(message.body, Body::Snapshot { .. }) =>
+        {
             Some((Event::SnapshotPartReceived, to.0))
         }
-        WorldEvent::DiskStarted { node, what, .. } if begins_snapshot(what) => Some((Event::SnapshotBegun, node.0)),
+        WorldEvent::DiskStarted { node, what, .. } if begins_snapshot(what) => {
+            Some((Event::SnapshotBegun, node.0))
+        }
         _ => None,
     }
 }

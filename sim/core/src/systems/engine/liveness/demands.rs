@@ -1,14 +1,17 @@
 //! The demands on a healed cluster of our engine:
 //!
-//! * a leader that a quorum follows, a new commit, and an answer to every operation. Clients ask the quorum's members,
-//!   and any node that those name as leader;
-//! * equal replicas at the leader and at the members of the quorum that it is linked with. If the leader is in the quorum,
-//!   that is the whole quorum. Raft allows a leader outside the quorum with a quorum of its own, which starves the members
-//!   of the quorum that it cannot reach. Raft allows no stall;
+//! * a leader that a quorum follows, a new commit, and an answer to every operation. Clients ask
+//!   the quorum's members, and any node that those name as leader;
+//! * equal replicas at the leader and at the members of the quorum that it is linked with. If the
+//!   leader is in the quorum, that is the whole quorum. Raft allows a leader outside the quorum
+//!   with a quorum of its own, which starves the members of the quorum that it cannot reach. Raft
+//!   allows no stall;
 //! * no damaged entry in the logs of these replicas;
-//! * if faults remain: the same leader for some time. A cluster that elects for ever also has moments in which all is well.
+//! * if faults remain: the same leader for some time. A cluster that elects for ever also has
+//!   moments in which all is well.
 //!
-//! Not here: the quorum and the time limit (`run::phases::liveness`), and the report of a failure ([`squall_checkers::liveness`]).
+//! Not here: the quorum and the time limit (`run::phases::liveness`), and the report of a failure
+//! ([`squall_checkers::liveness`]).
 
 use std::collections::BTreeMap;
 
@@ -29,8 +32,8 @@ use crate::system::{Hooks as _, Standing};
 use crate::systems::engine::hooks::EngineHooks;
 use crate::systems::engine::operator::members::is_witness;
 
-/// The shortest tenure that a leader needs if faults remain, in largest election timeouts. A fault that acts again and
-/// again and can depose the leader does so in less time.
+/// The shortest tenure that a leader needs if faults remain, in largest election timeouts. A fault
+/// that acts again and again and can depose the leader does so in less time.
 const TENURE: u64 = 8;
 
 /// The leader, its term, and the time when it was first seen in that term.
@@ -48,24 +51,33 @@ impl<S: Subject> EngineHooks<S> {
         self.follow_tenure(cx);
         self.notify_clients_of_leader(cx);
         // A cluster that commits for ever must not push its own deadline away.
-        let settle_ns = cx.plan.settle_election_timeouts.saturating_mul(cx.plan.engine.election_timeout.high.0);
+        let settle_ns =
+            cx.plan.settle_election_timeouts.saturating_mul(cx.plan.engine.election_timeout.high.0);
         if self.backlog == 0 || cx.now_ns() - cx.healing().at_ns <= settle_ns {
             self.backlog = self.backlog.max(commit_index(cx));
         }
         let facts = self.facts(cx);
-        // After a quiet healing, the cluster gets its next write only when it has met all other demands.
+        // After a quiet healing, the cluster gets its next write only when it has met all other
+        // demands.
         let is_well = || EndOfRun { committed_since_heal: true, ..facts.clone() }.judge().is_ok();
         if !facts.committed_since_heal && (cx.healing().quiet.is_none() || is_well()) {
             probe(cx);
         }
         let is_overdue = facts.is_overdue();
-        let without_extra_time = EndOfRun { bound_election_timeouts: cx.plan.settle_election_timeouts, ..facts.clone() };
-        cx.excuses(Excuse::SlowCatchUp, !is_overdue && without_extra_time.is_overdue() && facts.judge().is_err());
+        let without_extra_time =
+            EndOfRun { bound_election_timeouts: cx.plan.settle_election_timeouts, ..facts.clone() };
+        cx.excuses(
+            Excuse::SlowCatchUp,
+            !is_overdue && without_extra_time.is_overdue() && facts.judge().is_err(),
+        );
 
-        // The quorum was chosen before the election, which may have left a member behind that its quorum needs. A late step of a
-        // change may also rely on a voter that has died a moment before. The check `quorums` bounds that moment.
+        // The quorum was chosen before the election, which may have left a member behind that its
+        // quorum needs. A late step of a change may also rely on a voter that has died a moment
+        // before. The check `quorums` bounds that moment.
         let quorum = &cx.healing().quorum;
-        let lacks_quorum = |node: &NodeId| is_left_behind(cx, *node) || !holds_quorum(&self.members_of(cx, *node), quorum);
+        let lacks_quorum = |node: &NodeId| {
+            is_left_behind(cx, *node) || !holds_quorum(&self.members_of(cx, *node), quorum)
+        };
         if is_overdue && quorum.iter().any(lacks_quorum) && cx.quorum_or_end(self).is_none() {
             return Standing { verdict: Ok(()), unmet: None, is_overdue };
         }
@@ -73,7 +85,8 @@ impl<S: Subject> EngineHooks<S> {
         Standing { verdict: facts.judge().and_then(|()| self.unmended(cx)), unmet, is_overdue }
     }
 
-    /// True if a node of the quorum can get all that the quorum's witnesses know. A witness has the end of the log only.
+    /// True if a node of the quorum can get all that the quorum's witnesses know. A witness has the
+    /// end of the log only.
     pub(crate) fn can_serve(&self, cx: &Context<'_, S>, quorum: &[NodeId]) -> bool {
         if cx.plan.engine.witnesses == 0 {
             return true;
@@ -81,40 +94,62 @@ impl<S: Subject> EngineHooks<S> {
         // A node that has just been started has not read its disk yet.
         let head_and_last = |node: &NodeId| {
             let of = |process: &Node<S::Machine>| {
-                process.core().map(|quorum| (quorum.log().head().index.0, quorum.log().last().index.0))
+                process
+                    .core()
+                    .map(|quorum| (quorum.log().head().index.0, quorum.log().last().index.0))
             };
-            let on_disk = || cx.judge.nodes.shadow(node.0).map(|shadow| (shadow.head, shadow.last_index()));
+            let on_disk =
+                || cx.judge.nodes.shadow(node.0).map(|shadow| (shadow.head, shadow.last_index()));
             cx.with_process(*node, of).flatten().or_else(on_disk).unwrap_or_default()
         };
-        let heads = quorum.iter().filter(|node| is_witness(cx.plan, **node)).map(|node| head_and_last(node).0);
+        let heads = quorum
+            .iter()
+            .filter(|node| is_witness(cx.plan, **node))
+            .map(|node| head_and_last(node).0);
         let head = heads.max().unwrap_or_default();
-        let replicas: Vec<NodeId> =
-            quorum.iter().copied().filter(|node| !is_witness(cx.plan, *node) && head_and_last(node).1 >= head).collect();
-        self.configurations(cx).iter().all(|members| replicas.iter().any(|node| members.is_voter(*node)))
+        let replicas: Vec<NodeId> = quorum
+            .iter()
+            .copied()
+            .filter(|node| !is_witness(cx.plan, *node) && head_and_last(node).1 >= head)
+            .collect();
+        self.configurations(cx)
+            .iter()
+            .all(|members| replicas.iter().any(|node| members.is_voter(*node)))
             || !progress::witness_ahead(cx)
     }
 
-    /// Updates the tenure. Terms only rise, so the same leader in the same term has led without a break.
+    /// Updates the tenure. Terms only rise, so the same leader in the same term has led without a
+    /// break.
     fn follow_tenure(&mut self, cx: &Context<'_, S>) {
         let now_ns = cx.now_ns();
-        let tenure = self.agreed_leader(cx).map(|(term, leader)| Tenure { leader, term, since_ns: now_ns });
-        let same = |before: &Tenure| tenure.is_some_and(|now| (now.leader, now.term) == (before.leader, before.term));
+        let tenure =
+            self.agreed_leader(cx).map(|(term, leader)| Tenure { leader, term, since_ns: now_ns });
+        let same = |before: &Tenure| {
+            tenure.is_some_and(|now| (now.leader, now.term) == (before.leader, before.term))
+        };
         self.tenure = self.tenure.filter(same).or(tenure);
     }
 
-    /// Tells clients of a leader that has none of their nodes among its members. A change that was ordered before the healing
-    /// may remove the whole quorum, and a removed node knows no leader.
+    /// Tells clients of a leader that has none of their nodes among its members. A change that was
+    /// ordered before the healing may remove the whole quorum, and a removed node knows no leader.
     fn notify_clients_of_leader(&self, cx: &mut Context<'_, S>) {
         let Some(leader) = self.tenure.map(|tenure| NodeId(tenure.leader)) else { return };
         let members = self.members_of(cx, leader);
-        // A node that is left behind never learns the outcome of a command that it forwards, so clients ask the others.
+        // A node that is left behind never learns the outcome of a command that it forwards, so
+        // clients ask the others.
         if cx.plan.engine.forward_proposals {
             let can_answer = |node: &NodeId| *node == leader || !is_left_behind(cx, *node);
             cx.clients.asked = cx.clients.asked.iter().copied().filter(can_answer).collect();
         }
         // The followers of an older leader may send their readers to it.
-        let takes_reads = cx.plan.engine.follower_reads && self.may_run_older_release(cx.plan, leader);
-        if !cx.clients.asked.iter().any(|node| *node == leader || members.contains(*node) && !takes_reads) {
+        let takes_reads =
+            cx.plan.engine.follower_reads && self.may_run_older_release(cx.plan, leader);
+        if !cx
+            .clients
+            .asked
+            .iter()
+            .any(|node| *node == leader || members.contains(*node) && !takes_reads)
+        {
             cx.clients.asked.push(leader);
             cx.clients.asked.sort_unstable();
         }
@@ -122,38 +157,53 @@ impl<S: Subject> EngineHooks<S> {
 
     /// The present state of the quorum, for the liveness checker.
     fn facts(&self, cx: &Context<'_, S>) -> EndOfRun {
-        let faults_stay = cx.faults().any_in_force() || cx.node_ids().any(|node| cx.is_damaged(self, node));
+        let faults_stay =
+            cx.faults().any_in_force() || cx.node_ids().any(|node| cx.is_damaged(self, node));
         let reign_ns = self.tenure.map_or(0, |tenure| cx.now_ns() - tenure.since_ns);
-        let owed = cx.judge.checks.obligations.owed(|node| self.orders_that_may_wait(cx, NodeId(node)));
-        let catch_up_ns = if cx.judge.nodes.has_regrouped { progress::catch_up_ns(cx, self.backlog) } else { 0 };
+        let owed =
+            cx.judge.checks.obligations.owed(|node| self.orders_that_may_wait(cx, NodeId(node)));
+        let catch_up_ns =
+            if cx.judge.nodes.has_regrouped { progress::catch_up_ns(cx, self.backlog) } else { 0 };
         EndOfRun {
             leader: self.tenure.map(|tenure| tenure.leader),
             reign_ns: faults_stay.then_some(reign_ns),
             reign_election_timeouts: if faults_stay { TENURE } else { 0 },
-            outside: cx.node_ids().filter(|node| !cx.healing().quorum.contains(node)).map(|node| node.0).collect(),
+            outside: cx
+                .node_ids()
+                .filter(|node| !cx.healing().quorum.contains(node))
+                .map(|node| node.0)
+                .collect(),
             committed_since_heal: commit_index(cx) > cx.healing().progress,
-            unanswered: cx.clients.iter().filter_map(|client| Some((client.id(), client.unanswered()?.0))).collect(),
+            unanswered: cx
+                .clients
+                .iter()
+                .filter_map(|client| Some((client.id(), client.unanswered()?.0)))
+                .collect(),
             owed: owed.filter(|(node, _)| cx.healing().quorum.contains(&NodeId(*node))).collect(),
             replicas: self.replicas(cx),
             elapsed_ns: cx.now_ns().saturating_sub(cx.healing().at_ns),
             election_timeout_ns: cx.plan.engine.election_timeout.high.0,
             bound_election_timeouts: cx.plan.settle_election_timeouts.saturating_add(
-                self.replay_election_timeouts(cx.plan) + catch_up_ns.div_ceil(cx.plan.engine.election_timeout.high.0),
+                self.replay_election_timeouts(cx.plan)
+                    + catch_up_ns.div_ceil(cx.plan.engine.election_timeout.high.0),
             ),
         }
     }
 
-    /// The election timeouts that two nodes need, one after the other, to apply the whole log again. A restarted node does so.
+    /// The election timeouts that two nodes need, one after the other, to apply the whole log
+    /// again. A restarted node does so.
     fn replay_election_timeouts(&self, plan: &Plan) -> u64 {
         let Range { low, high } = plan.engine.apply_time;
         if high == Nanos(0) {
             return 0;
         }
-        let replay_ns: u64 = (1..=self.backlog).map(|index| duration_ns((low.0, high.0), plan.seed, index)).sum();
+        let replay_ns: u64 =
+            (1..=self.backlog).map(|index| duration_ns((low.0, high.0), plan.seed, index)).sum();
         replay_ns.saturating_mul(2).div_ceil(plan.engine.election_timeout.high.0)
     }
 
-    /// The nodes whose replicas must be equal: the leader and the members of the quorum that it is linked with.
+    /// The nodes whose replicas must be equal: the leader and the members of the quorum that it is
+    /// linked with.
     fn equal_ones(&self, cx: &Context<'_, S>) -> Vec<NodeId> {
         let Some(leader) = self.tenure.map(|tenure| NodeId(tenure.leader)) else {
             return cx.healing().quorum.clone();
@@ -163,30 +213,44 @@ impl<S: Subject> EngineHooks<S> {
             let in_quorum = cx.healing().quorum.contains(node) && members.contains(*node);
             *node == leader || in_quorum && cx.faults().are_linked(leader.0, node.0)
         };
-        let must_repair = |node: &NodeId| members.contains(*node) && self.must_repair(cx, leader, *node);
-        cx.node_ids().filter(|node| is_reached(node) && cx.is_well(self, *node) || must_repair(node)).collect()
+        let must_repair =
+            |node: &NodeId| members.contains(*node) && self.must_repair(cx, leader, *node);
+        cx.node_ids()
+            .filter(|node| is_reached(node) && cx.is_well(self, *node) || must_repair(node))
+            .collect()
     }
 
-    /// Returns whether a member outside the quorum must get from its leader what it has lost. It may halt instead, if more than
-    /// payloads are damaged.
+    /// Returns whether a member outside the quorum must get from its leader what it has lost. It
+    /// may halt instead, if more than payloads are damaged.
     fn must_repair(&self, cx: &Context<'_, S>, leader: NodeId, node: NodeId) -> bool {
-        let runs = cx.judge.sight.cluster.get(node.0).is_some_and(|view| view.running) && !self.lost.contains_key(&node.0);
+        let runs = cx.judge.sight.cluster.get(node.0).is_some_and(|view| view.running)
+            && !self.lost.contains_key(&node.0);
         if progress::fault_hinders_repair(cx, leader, node) || !runs && !self.can_repair(cx, node) {
             return false;
         }
 
-        let lacks_state = || cx.with_process(node, |process| process.core().is_some_and(Core::lacks_state)) == Some(true);
+        let lacks_state = || {
+            cx.with_process(node, |process| process.core().is_some_and(Core::lacks_state))
+                == Some(true)
+        };
         let is_beyond_repair = progress::refuses_all_snapshots(cx)
-            && (cx.judge.sight.disks.wrote_astray(node.0) || lacks_state() || self.has_broken_segment(cx, node))
+            && (cx.judge.sight.disks.wrote_astray(node.0)
+                || lacks_state()
+                || self.has_broken_segment(cx, node))
             && progress::refused_snapshots(cx, self, node);
         !is_beyond_repair && !first_release(cx, leader) && !first_release(cx, node)
     }
 
-    /// A node that must be up to date, and whose log still lacks a payload. Its indexes and its state do not show that.
+    /// A node that must be up to date, and whose log still lacks a payload. Its indexes and its
+    /// state do not show that.
     fn unmended(&self, cx: &Context<'_, S>) -> Verdict {
         let lost = |process: &Node<S::Machine>| process.core()?.log().lost_behind(LogIndex(0));
-        let found = self.equal_ones(cx).into_iter().find_map(|node| Some((node, cx.with_process(node, lost)??)));
-        let is_excused = || self.tenure.is_some_and(|tenure| first_release(cx, NodeId(tenure.leader)));
+        let found = self
+            .equal_ones(cx)
+            .into_iter()
+            .find_map(|node| Some((node, cx.with_process(node, lost)??)));
+        let is_excused =
+            || self.tenure.is_some_and(|tenure| first_release(cx, NodeId(tenure.leader)));
         found.filter(|_| !is_excused()).map_or(Ok(()), |(node, id)| {
             Err(Violation::new(
                 Property::Liveness,
@@ -207,8 +271,9 @@ impl<S: Subject> EngineHooks<S> {
                 followers.entry(followed).or_default().push(node);
             }
         }
-        let leads =
-            |((_, leader), followers): &((u64, u64), Vec<NodeId>)| holds_quorum(&self.members_of(cx, NodeId(*leader)), followers);
+        let leads = |((_, leader), followers): &((u64, u64), Vec<NodeId>)| {
+            holds_quorum(&self.members_of(cx, NodeId(*leader)), followers)
+        };
         followers.into_iter().find(leads).map(|(followed, _)| followed)
     }
 
@@ -218,8 +283,14 @@ impl<S: Subject> EngineHooks<S> {
         let mut replicas: Vec<Replica> = nodes.iter().map(|node| replica(cx, *node)).collect();
         if cx.plan.engine.witnesses > 0 {
             let is_witness = |node: &u64| is_witness(cx.plan, NodeId(*node));
-            let digest = replicas.iter().find(|replica| !is_witness(&replica.node)).map_or(0, |replica| replica.digest);
-            replicas.iter_mut().filter(|replica| is_witness(&replica.node)).for_each(|witness| witness.digest = digest);
+            let digest = replicas
+                .iter()
+                .find(|replica| !is_witness(&replica.node))
+                .map_or(0, |replica| replica.digest);
+            replicas
+                .iter_mut()
+                .filter(|replica| is_witness(&replica.node))
+                .for_each(|witness| witness.digest = digest);
         }
         replicas
     }
@@ -227,7 +298,9 @@ impl<S: Subject> EngineHooks<S> {
 
 /// The highest commit index that any node knows.
 pub(crate) fn commit_index<S: Subject>(cx: &Context<'_, S>) -> u64 {
-    let of = |node| cx.with_process(node, |process| process.core().map(|core| core.commit_index().0)).flatten();
+    let of = |node| {
+        cx.with_process(node, |process| process.core().map(|core| core.commit_index().0)).flatten()
+    };
     cx.node_ids().filter_map(of).max().unwrap_or(0)
 }
 
@@ -243,18 +316,27 @@ fn first_release<S: Subject>(cx: &Context<'_, S>, node: NodeId) -> bool {
     cx.excuses(Excuse::FirstRelease, cx.judge.nodes.runs_first_release(node.0))
 }
 
-/// True if a node lacks entries that another node has purged, and it or its leader has gone back to a release without snapshots.
+/// True if a node lacks entries that another node has purged, and it or its leader has gone back to
+/// a release without snapshots.
 pub(crate) fn is_left_behind<S: Subject>(cx: &Context<'_, S>, node: NodeId) -> bool {
-    let went_back = |node: &NodeId| cx.judge.nodes.runs_first_release(node.0) && cx.judge.nodes.boot(node.0) > 1;
-    let purged = |other| cx.with_process(other, |process| Some(process.core()?.log().head().index.0)).flatten();
+    let went_back = |node: &NodeId| {
+        cx.judge.nodes.runs_first_release(node.0) && cx.judge.nodes.boot(node.0) > 1
+    };
+    let purged = |other| {
+        cx.with_process(other, |process| Some(process.core()?.log().head().index.0)).flatten()
+    };
     // Entries after its commit index may belong to a leader that has failed.
-    let committed = || cx.with_process(node, |process| Some(process.core()?.commit_index().0)).flatten();
-    let is_ahead = |other: NodeId| other != node && purged(other).is_some_and(|head| head > committed().unwrap_or(0));
+    let committed =
+        || cx.with_process(node, |process| Some(process.core()?.commit_index().0)).flatten();
+    let is_ahead = |other: NodeId| {
+        other != node && purged(other).is_some_and(|head| head > committed().unwrap_or(0))
+    };
     let leader = || cx.with_process(node, |process| process.core()?.leader()).flatten();
     if went_back(&node) {
         return cx.excuses(Excuse::FirstRelease, cx.node_ids().any(is_ahead));
     }
-    cx.plan.engine.older_again > 0 && cx.excuses(Excuse::FirstRelease, leader().filter(went_back).is_some_and(is_ahead))
+    cx.plan.engine.older_again > 0
+        && cx.excuses(Excuse::FirstRelease, leader().filter(went_back).is_some_and(is_ahead))
 }
 
 /// Notes once that a healed cluster has such a node.
@@ -275,6 +357,7 @@ fn replica<S: Subject>(cx: &Context<'_, S>, node: NodeId) -> Replica {
             digest: applier.map_or(0, |applier| applier.digest()),
         }
     };
-    let down = Replica { node: node.0, last_index: 0, commit_index: 0, applied_index: 0, digest: 0 };
+    let down =
+        Replica { node: node.0, last_index: 0, commit_index: 0, applied_index: 0, digest: 0 };
     cx.with_process(node, of).unwrap_or(down)
 }

@@ -1,11 +1,13 @@
 //! The end of a healthy run: a new leader, some reads at once, and then silence.
 //!
-//! While clients keep asking, each request can push an earlier one along and hide that it was stuck. So when everything is
-//! settled, the leader is killed and restarted at once, and later a follower of its successor. The successor gets a few reads
-//! at once, and nothing else happens. It must answer, and all replicas must be equal again. At last every node compares its own counts
+//! While clients keep asking, each request can push an earlier one along and hide that it was
+//! stuck. So when everything is settled, the leader is killed and restarted at once, and later a
+//! follower of its successor. The successor gets a few reads at once, and nothing else happens. It
+//! must answer, and all replicas must be equal again. At last every node compares its own counts
 //! with what they count, and nothing may wait in it.
 //!
-//! A run with lasting faults or damaged disks ends without this. Not here: the demands ([`super::demands`]).
+//! A run with lasting faults or damaged disks ends without this. Not here: the demands
+//! ([`super::demands`]).
 
 use squall_checkers::violation::{Property, Violation};
 use squall_raft::applier::Applier;
@@ -65,7 +67,9 @@ impl<S: Subject> EngineHooks<S> {
                 false
             }
             (Some(Silence { after_term, .. }), _) if is_overdue => {
-                let message = format!("after the leader of term {after_term} was killed, nobody leads in a later term");
+                let message = format!(
+                    "after the leader of term {after_term} was killed, nobody leads in a later term"
+                );
                 cx.fail("settling", Violation::new(Property::Liveness, message));
                 true
             }
@@ -73,8 +77,13 @@ impl<S: Subject> EngineHooks<S> {
             (None, _) => {
                 // The restarts would correct what a node counts wrong, so the audit comes first.
                 let has_failed = fails_audit(cx, false);
-                let Some((leader, after_term)) = leader.filter(|_| !has_failed && self.is_whole(cx)) else { return true };
-                self.silence = Some(Silence { after_term, asked: false, marks: cx.judge.sight.marks.clone() });
+                let Some((leader, after_term)) =
+                    leader.filter(|_| !has_failed && self.is_whole(cx))
+                else {
+                    return true;
+                };
+                self.silence =
+                    Some(Silence { after_term, asked: false, marks: cx.judge.sight.marks.clone() });
                 cx.restart_time_limit();
                 cx.kill(NodeId(leader));
                 cx.start(self, NodeId(leader));
@@ -97,7 +106,9 @@ impl<S: Subject> EngineHooks<S> {
     /// A read of the plan's clients, or a registration if they have none.
     pub(crate) fn last_request(&self, plan: &Plan) -> Request {
         let mut operations = plan.clients.iter().flat_map(|client| &client.operations);
-        let asked = operations.find(|operation| operation.op == Op::Get).map(|read| self.subject.ask(read, None));
+        let asked = operations
+            .find(|operation| operation.op == Op::Get)
+            .map(|read| self.subject.ask(read, None));
         match asked {
             Some(ask) if ask.is_query => Request::Query { query: ask.bytes },
             _ => Request::Register,
@@ -111,25 +122,32 @@ fn fails_audit<S: Subject>(cx: &mut Context<'_, S>, is_idle: bool) -> bool {
     violation.map(|violation| cx.fail("audit", violation)).is_some()
 }
 
-/// The first wrong count of a node. In an idle cluster nothing may wait either. A run without checks looks as well, because it
-/// must not end earlier.
+/// The first wrong count of a node. In an idle cluster nothing may wait either. A run without
+/// checks looks as well, because it must not end earlier.
 fn audited<S: Subject>(cx: &Context<'_, S>, is_idle: bool) -> Option<Box<Violation>> {
     let led_ns_max = cx.judge.led_ns_max(cx.now_ns());
     let audit = |process: &Node<S::Machine>| {
         let log_ns = process.applier().map_or(0, Applier::log_time_ns);
         if log_ns > led_ns_max {
-            return Err(format!("found {log_ns} ns as the time of the log, expected at most {led_ns_max}"));
+            return Err(format!(
+                "found {log_ns} ns as the time of the log, expected at most {led_ns_max}"
+            ));
         }
         process.audit().and_then(|()| if is_idle { process.audit_idle() } else { Ok(()) })
     };
     cx.node_ids().find_map(|node| {
-        let error = cx.with_process(node, audit)?.err().or_else(|| stray_file(cx, node).filter(|_| is_idle))?;
+        let error = cx
+            .with_process(node, audit)?
+            .err()
+            .or_else(|| stray_file(cx, node).filter(|_| is_idle))?;
         Some(Violation::new(Property::Bounded, format!("node {node}: {error}")))
     })
 }
 
 /// A file that nobody needs on a node's disk, unless the disk did something wrong.
 fn stray_file<S: Subject>(cx: &Context<'_, S>, node: NodeId) -> Option<String> {
-    let audit = |disk: &Disk| cx.with_process(node, |process| process.audit_files(disk.names()).err()).flatten();
+    let audit = |disk: &Disk| {
+        cx.with_process(node, |process| process.audit_files(disk.names()).err()).flatten()
+    };
     cx.with_disk(node, audit).flatten().filter(|_| !disk_error(&cx.judge.sight, node.0))
 }

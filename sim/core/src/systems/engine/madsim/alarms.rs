@@ -1,8 +1,9 @@
 //! Alarms on inaccurate clocks, for the driver's sleeping tasks and the run's own wake-ups.
 //!
-//! All alarms share one of madsim's timers. Madsim's own sleeps add a timer at each poll and keep it after they are
-//! dropped. They know only one clock for all nodes, and cannot be moved when a clock changes its rate. Alarms avoid all
-//! of that. One limit of madsim remains: no alarm rings earlier than 1 ms after it was set.
+//! All alarms share one of madsim's timers. Madsim's own sleeps add a timer at each poll and keep
+//! it after they are dropped. They know only one clock for all nodes, and cannot be moved when a
+//! clock changes its rate. Alarms avoid all of that. One limit of madsim remains: no alarm rings
+//! earlier than 1 ms after it was set.
 //!
 //! Not here: the clocks themselves ([`crate::clock`]).
 
@@ -49,8 +50,8 @@ pub(super) struct Alarms {
     slots: Vec<Option<PendingAlarm>>,
     free: Vec<usize>,
     serial: u64,
-    /// The time, serial number and place of each alarm. Entries of cancelled alarms stay here and are ignored. A moved
-    /// alarm has several entries, of which the first one rings.
+    /// The time, serial number and place of each alarm. Entries of cancelled alarms stay here and
+    /// are ignored. A moved alarm has several entries, of which the first one rings.
     queue: BinaryHeap<Reverse<(u64, u64, usize)>>,
 }
 
@@ -111,14 +112,15 @@ impl Alarms {
         self.slots[at].take().map(|alarm| alarm.bell)
     }
 
-    /// Moves every alarm of a machine whose clock has changed. `world` returns the new world time of a local time. Each
-    /// alarm keeps its id, so waiting tasks need not react.
+    /// Moves every alarm of a machine whose clock has changed. `world` returns the new world time
+    /// of a local time. Each alarm keeps its id, so waiting tasks need not react.
     pub(super) fn clock_changed(&mut self, machine: usize, world: impl Fn(LocalTime) -> u64) {
         for (at, slot) in self.slots.iter().enumerate() {
             if let Some(PendingAlarm { serial, bell: Bell::Task { machine: of, local, .. } }) = slot
                 && *of == machine
             {
-                // The old entry in the queue still rings, perhaps too early. Sleeping tasks therefore check their clock.
+                // The old entry in the queue still rings, perhaps too early. Sleeping tasks
+                // therefore check their clock.
                 self.queue.push(Reverse((world(*local), *serial, at)));
             }
         }

@@ -1,8 +1,9 @@
-//! Tests the cluster client while leaders change: each command is executed once, or its outcome is reported as unknown.
+//! Tests the cluster client while leaders change: each command is executed once, or its outcome is
+//! reported as unknown.
 //!
-//! Every command adds a unique amount and returns the sum. At the end the state machine lists all amounts in the order in
-//! which it added them. The list shows commands that were executed twice, and settles the commands with an unknown
-//! outcome.
+//! Every command adds a unique amount and returns the sum. At the end the state machine lists all
+//! amounts in the order in which it added them. The list shows commands that were executed twice,
+//! and settles the commands with an unknown outcome.
 //!
 //! Not here: the choice of the node to ask (`squall_raft::server::cluster`).
 
@@ -100,7 +101,8 @@ async fn work(client: ClusterClient<SimEnv>, env: SimEnv, worker: u64, records: 
         let draw = env.entropy();
         let amount = (draw >> 16).cast_signed();
         // Some requests are given up early, by their deadline or by the caller.
-        let timeout_ns = if draw.is_multiple_of(4) { between(draw >> 2, MS, 300 * MS) } else { 60_000 * MS };
+        let timeout_ns =
+            if draw.is_multiple_of(4) { between(draw >> 2, MS, 300 * MS) } else { 60_000 * MS };
         let client = client.within(Duration::from_nanos(timeout_ns));
         let drops = draw.is_multiple_of(8);
         let dropped_at = env.now().plus_ns(if drops { timeout_ns / 2 } else { u64::MAX });
@@ -162,12 +164,13 @@ struct Storm {
 
 impl Storm {
     fn begin(seed: u64) -> Self {
-        let members = Configuration::of_voters((1..=NODES).map(NodeId)).expect("members that differ");
+        let members =
+            Configuration::of_voters((1..=NODES).map(NodeId)).expect("members that differ");
         let node = |id| {
             let mut raft = Config { initialize: true, ..Config::new(CLUSTER, id, members.clone()) };
             raft.log.segment_bytes = 1 << 20;
-            // With such a low limit a repeated registration evicts an older session, and its stored answers are dropped
-            // early.
+            // With such a low limit a repeated registration evicts an older session, and its stored
+            // answers are dropped early.
             raft.limits.sessions_max = 2;
             (id, NodeConfig { raft, machine: Sum::default() })
         };
@@ -177,7 +180,8 @@ impl Storm {
             disks: DiskWeather::fixed(10_000, 50_000, MS),
             clients: 0,
         };
-        let mut arena = Madsim::new(Entropy::new(seed), (1..=NODES).map(NodeId).map(node).collect(), settings);
+        let mut arena =
+            Madsim::new(Entropy::new(seed), (1..=NODES).map(NodeId).map(node).collect(), settings);
         let mut seen = Seen::default();
         (1..=NODES).for_each(|id| assert!(arena.start(NodeId(id), &mut seen)));
         Self { arena, seen, seed }
@@ -192,11 +196,14 @@ impl Storm {
         let records = Arc::new(Records { working: AtomicU64::new(WORKERS), ..Records::default() });
         let machine = self.arena.hosts.len();
         let env = SimEnv::of_clients(&self.arena.shared, machine);
-        let addresses: BTreeMap<NodeId, String> = (0..machine).map(|at| (self.arena.hosts[at].id, env::address(at))).collect();
-        let clients = self.arena.runtime.handle().get_node(self.arena.clients).expect("the clients' machine");
+        let addresses: BTreeMap<NodeId, String> =
+            (0..machine).map(|at| (self.arena.hosts[at].id, env::address(at))).collect();
+        let clients =
+            self.arena.runtime.handle().get_node(self.arena.clients).expect("the clients' machine");
         let of_workers = Arc::clone(&records);
         clients.spawn(async move {
-            // Two clients, each shared by several workers, so that each has several commands in flight.
+            // Two clients, each shared by several workers, so that each has several commands in
+            // flight.
             let clients = [(); 2].map(|()| ClusterClient::new(env.clone(), CLUSTER, &addresses));
             for worker in 0..WORKERS {
                 let client = clients[usize::from(worker % 2 == 0)].clone();
@@ -237,25 +244,38 @@ impl Storm {
     }
 }
 
-/// Settles unknown outcomes by the list of added amounts. Such an operation took effect at its place in the list, or never.
-fn settle(operations: Vec<Operation<Input, Output>>, added: &[i64], end: u64) -> Vec<Operation<Input, Output>> {
+/// Settles unknown outcomes by the list of added amounts. Such an operation took effect at its
+/// place in the list, or never.
+fn settle(
+    operations: Vec<Operation<Input, Output>>,
+    added: &[i64],
+    end: u64,
+) -> Vec<Operation<Input, Output>> {
     let mut sum = 0;
     let mut sums = BTreeMap::new();
     for amount in added {
         sum += amount;
         assert_eq!(sums.insert(*amount, sum), None, "{amount} was added twice");
     }
-    let settle = |operation: Operation<Input, Output>| match (&operation.outcome, &operation.input.action) {
-        (Outcome::Unknown, Action::Add { amount }) => match sums.get(amount) {
-            Some(sum) => Operation { outcome: Outcome::Ok(Output::Sum(*sum)), returned_at: end, ..operation },
-            None => Operation { outcome: Outcome::Fail, ..operation },
-        },
-        (Outcome::Fail, Action::Add { amount }) => {
-            assert!(!sums.contains_key(amount), "{amount} was added, and its client was told that it was not");
-            operation
-        }
-        _ => operation,
-    };
+    let settle =
+        |operation: Operation<Input, Output>| match (&operation.outcome, &operation.input.action) {
+            (Outcome::Unknown, Action::Add { amount }) => match sums.get(amount) {
+                Some(sum) => Operation {
+                    outcome: Outcome::Ok(Output::Sum(*sum)),
+                    returned_at: end,
+                    ..operation
+                },
+                None => Operation { outcome: Outcome::Fail, ..operation },
+            },
+            (Outcome::Fail, Action::Add { amount }) => {
+                assert!(
+                    !sums.contains_key(amount),
+                    "{amount} was added, and its client was told that it was not"
+                );
+                operation
+            }
+            _ => operation,
+        };
     operations.into_iter().map(settle).collect()
 }
 
@@ -269,21 +289,36 @@ fn every_command_is_carried_out_once_whoever_leads() {
         (0..FAULTS).for_each(|number| storm.fault(number));
         records.stop.store(true, Relaxed);
         while lock(&records.added).is_none() {
-            assert!(storm.arena.now() < 300_000 * MS, "seed {seed}: found clients that wait, expected an answer for each");
+            assert!(
+                storm.arena.now() < 300_000 * MS,
+                "seed {seed}: found clients that wait, expected an answer for each"
+            );
             storm.pass(100 * MS);
         }
         let operations = std::mem::take(&mut *lock(&records.operations));
-        unknown += operations.iter().filter(|operation| operation.outcome == Outcome::Unknown).count();
-        answered += operations.iter().filter(|operation| operation.outcome.output().is_some()).count();
+        unknown +=
+            operations.iter().filter(|operation| operation.outcome == Outcome::Unknown).count();
+        answered +=
+            operations.iter().filter(|operation| operation.outcome.output().is_some()).count();
         let added = lock(&records.added).take().unwrap_or_default();
-        let history = History::new(settle(operations, &added, storm.arena.now())).expect("a history");
-        let verdict = linearizability::check(&Counter, &history, linearizability::Limits::default());
+        let history =
+            History::new(settle(operations, &added, storm.arena.now())).expect("a history");
+        let verdict =
+            linearizability::check(&Counter, &history, linearizability::Limits::default());
         assert!(matches!(verdict, Verdict::Ok(_)), "seed {seed}: {verdict:?}");
         leaders += storm.seen.leaders;
         repetitions += storm.seen.repetitions;
     }
-    println!("{answered} answered, {unknown} unknown, {leaders} leaders, {repetitions} repetitions");
-    assert!(leaders > 5 * seeds && repetitions > 5 * seeds, "{leaders} leaders, {repetitions} repetitions");
+    println!(
+        "{answered} answered, {unknown} unknown, {leaders} leaders, {repetitions} repetitions"
+    );
+    assert!(
+        leaders > 5 * seeds && repetitions > 5 * seeds,
+        "{leaders} leaders, {repetitions} repetitions"
+    );
     let (least_answered, least_unknown) = squall_effort::pick((100, 0), (1_000, 50));
-    assert!(answered > least_answered && unknown > least_unknown, "{answered} answered, {unknown} unknown");
+    assert!(
+        answered > least_answered && unknown > least_unknown,
+        "{answered} answered, {unknown} unknown"
+    );
 }

@@ -1,7 +1,8 @@
 //! Lets clients of a run use the driver's client of the whole cluster ([`ClusterClient`]).
 //!
-//! They share one such client, so that it has several commands in flight. Not here: clients that find the leader by themselves
-//! ([`super::gateway`]), and the clients' operations ([`crate::run::clients`]).
+//! They share one such client, so that it has several commands in flight. Not here: clients that
+//! find the leader by themselves ([`super::gateway`]), and the clients' operations
+//! ([`crate::run::clients`]).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -33,9 +34,11 @@ impl ClusterGateway {
         env: &SimEnv,
         nodes: impl Iterator<Item = &'a Config>,
     ) -> Self {
-        let options: Vec<_> = nodes.enumerate().map(|(machine, raft)| gateway::options(machine, raft)).collect();
+        let options: Vec<_> =
+            nodes.enumerate().map(|(machine, raft)| gateway::options(machine, raft)).collect();
         let of_client = env.clone();
-        let opened = clients.spawn(async move { ClusterClient::with_connections(of_client, options) });
+        let opened =
+            clients.spawn(async move { ClusterClient::with_connections(of_client, options) });
         let client = runtime.block_on(opened).expect("nobody aborts it");
         Self { client, shared: Arc::clone(&env.shared), clients: clients.clone() }
     }
@@ -51,16 +54,28 @@ impl ClusterGateway {
     }
 
     /// Sends a request. Its outcome comes through the journal.
-    pub(super) fn ask(&self, client: ClientId, handle: RequestHandle, request: Request, timeout_ns: u64) {
-        let (cluster, shared) = (self.within(Duration::from_nanos(timeout_ns)), Arc::clone(&self.shared));
+    pub(super) fn ask(
+        &self,
+        client: ClientId,
+        handle: RequestHandle,
+        request: Request,
+        timeout_ns: u64,
+    ) {
+        let (cluster, shared) =
+            (self.within(Duration::from_nanos(timeout_ns)), Arc::clone(&self.shared));
         self.clients.spawn(async move {
             let answered = |(applied, output)| Reply::Answered { applied, output };
             let answer = match request {
-                Request::Command { command, .. } => {
-                    cluster.command_at(command).await.map(|(index, output)| Reply::Applied { index, output })
+                Request::Command { command, .. } => cluster
+                    .command_at(command)
+                    .await
+                    .map(|(index, output)| Reply::Applied { index, output }),
+                Request::LeaseQuery { query } => {
+                    cluster.reading(Reading::Lease).query_at(query).await.map(answered)
                 }
-                Request::LeaseQuery { query } => cluster.reading(Reading::Lease).query_at(query).await.map(answered),
-                Request::FollowerQuery { query } => cluster.reading(Reading::AnyMember).query_at(query).await.map(answered),
+                Request::FollowerQuery { query } => {
+                    cluster.reading(Reading::AnyMember).query_at(query).await.map(answered)
+                }
                 Request::Query { query } => cluster.query_at(query).await.map(answered),
                 _ => Err(Failure::Refused(Refused::NotReady)),
             };

@@ -32,9 +32,14 @@ use crate::world::{CLOCK_ORIGIN_NS, ClientId, Observer, RequestHandle, Status, W
 
 /// Processes.
 impl<M: StateMachine + Send + 'static> Madsim<M> {
-    pub(super) fn start_host(&mut self, node: NodeId, observer: &mut dyn Observer<Node<M>>) -> bool {
+    pub(super) fn start_host(
+        &mut self,
+        node: NodeId,
+        observer: &mut dyn Observer<Node<M>>,
+    ) -> bool {
         self.read_journal(observer);
-        let Some(at) = self.position(node).filter(|at| self.hosts[*at].status == Status::Down) else {
+        let Some(at) = self.position(node).filter(|at| self.hosts[*at].status == Status::Down)
+        else {
             return false;
         };
         let boot = self.next_boot(at);
@@ -43,7 +48,8 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
             self.hosts.iter().enumerate().map(|(at, host)| (host.id, env::address(at))).collect();
         let is_older = self.driver.is_some_and(|driver| driver.is_older(at, boot.number.0.into()));
         let host = &mut self.hosts[at];
-        (host.status, host.is_older, host.started_ns) = (Status::Up, is_older, self.shared.now_ns());
+        (host.status, host.is_older, host.started_ns) =
+            (Status::Up, is_older, self.shared.now_ns());
         host.server = Arc::default();
         let config = ServerConfig {
             limits: limits(&host.config.raft, self.driver, is_older),
@@ -53,9 +59,20 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
             peers,
         };
         let apply_time = (host.config.raft.cluster, host.config.raft.apply_time_ns);
-        let queue = if self.driver.is_some_and(|driver| driver.is_tight) { Queue::OfLog(Arc::default()) } else { Queue::Only };
-        let env = SimEnv { shared: Arc::clone(&self.shared), machine: at, boot: boot.number, apply_time, queue };
-        let (slot, persisted, shared) = (Arc::clone(&host.server), Arc::clone(&host.persisted), Arc::clone(&self.shared));
+        let queue = if self.driver.is_some_and(|driver| driver.is_tight) {
+            Queue::OfLog(Arc::default())
+        } else {
+            Queue::Only
+        };
+        let env = SimEnv {
+            shared: Arc::clone(&self.shared),
+            machine: at,
+            boot: boot.number,
+            apply_time,
+            queue,
+        };
+        let (slot, persisted, shared) =
+            (Arc::clone(&host.server), Arc::clone(&host.persisted), Arc::clone(&self.shared));
         let handle = self.runtime.handle();
         handle.restart(host.madsim);
         if let Some(machine) = handle.get_node(host.madsim) {
@@ -63,7 +80,9 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
                 let scribe = Scribe::new(Arc::clone(&shared), node, at, persisted);
                 match Server::start(env, config, scribe).await {
                     Ok(server) => *lock(&slot) = Some(server),
-                    Err(_) => shared.write(Entry::Halted { node, reason: "the server did not start" }),
+                    Err(_) => {
+                        shared.write(Entry::Halted { node, reason: "the server did not start" })
+                    }
                 }
             });
         }
@@ -93,10 +112,12 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         Boot { now: clock.local(now_ns), entropy: machine.entropy_key, number: host.boot }
     }
 
-    /// Tells every other server to shut down before it is killed, as service managers do. Its clients get their answers first.
+    /// Tells every other server to shut down before it is killed, as service managers do. Its
+    /// clients get their answers first.
     fn stop(&mut self, at: usize) {
         let host = &self.hosts[at];
-        let (node, draw) = (host.id, mix(self.boot_key, host.id.0, u64::from(host.boot.0), 0, Field::Stop as u64));
+        let (node, draw) =
+            (host.id, mix(self.boot_key, host.id.0, u64::from(host.boot.0), 0, Field::Stop as u64));
         if host.status != Status::Up || draw.is_multiple_of(2) {
             return;
         }
@@ -116,15 +137,20 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         // The last answers are still on their way.
         let latency = Duration::from_nanos(self.base.latency_max_ns) + BURIAL;
         self.runtime.block_on(async move { madsim::time::sleep(latency).await });
-        let (lost, not_ready) = (gateway.lost() - lost_before, gateway.not_ready() - not_ready_before);
+        let (lost, not_ready) =
+            (gateway.lost() - lost_before, gateway.not_ready() - not_ready_before);
         if is_heard && not_ready > 0 {
-            let found =
-                format!("found {not_ready} commands that a shutdown of node {node} refused, though the node had taken them");
+            let found = format!(
+                "found {not_ready} commands that a shutdown of node {node} refused, though the \
+                 node had taken them"
+            );
             self.violation.get_or_insert_with(|| Violation::new(Property::ExactlyOnce, found));
         }
         if is_heard && shutdown.drained && lost > 0 {
-            let found =
-                format!("found {lost} requests without an answer after a shutdown of node {node}, which said that all had one");
+            let found = format!(
+                "found {lost} requests without an answer after a shutdown of node {node}, which \
+                 said that all had one"
+            );
             self.violation.get_or_insert_with(|| Violation::new(Property::Liveness, found));
         }
     }
@@ -142,7 +168,8 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
     /// Adds up the counters of a server, and checks its guarantees.
     pub(super) fn audit_counters(&mut self, at: usize) {
         let host = &self.hosts[at];
-        let (node, stats) = (host.id, lock(&host.server).as_ref().map(Server::stats).unwrap_or_default());
+        let (node, stats) =
+            (host.id, lock(&host.server).as_ref().map(Server::stats).unwrap_or_default());
         let garbled = self.shared.machine(at).garbled;
         self.traffic += audit::traffic(&stats);
         if let Some(violation) = audit::violation(node, &stats, garbled) {
@@ -169,10 +196,16 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         true
     }
 
-    pub(super) fn power_loss_of_host(&mut self, node: NodeId, observer: &mut dyn Observer<Node<M>>) -> bool {
+    pub(super) fn power_loss_of_host(
+        &mut self,
+        node: NodeId,
+        observer: &mut dyn Observer<Node<M>>,
+    ) -> bool {
         self.read_journal(observer);
         let Some(at) = self.position(node) else { return false };
-        if self.hosts[at].status == Status::Down && self.shared.machine(at).device.disk().unsynced() == 0 {
+        if self.hosts[at].status == Status::Down
+            && self.shared.machine(at).device.disk().unsynced() == 0
+        {
             return false;
         }
         let crash = self.end_boot(at);
@@ -185,7 +218,13 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
     }
 
     /// Ends the boot of a node that halted itself.
-    pub(super) fn halted(&mut self, at_ns: u64, node: NodeId, reason: &'static str, observer: &mut dyn Observer<Node<M>>) {
+    pub(super) fn halted(
+        &mut self,
+        at_ns: u64,
+        node: NodeId,
+        reason: &'static str,
+        observer: &mut dyn Observer<Node<M>>,
+    ) {
         let Some(at) = self.running(node) else { return };
         let crash = self.end_boot(at);
         let machine = self.shared.machine(at);
@@ -193,7 +232,11 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         self.trace.emit_slowly(at_ns, observer, event);
     }
 
-    pub(super) fn pause_host(&mut self, node: NodeId, observer: &mut dyn Observer<Node<M>>) -> bool {
+    pub(super) fn pause_host(
+        &mut self,
+        node: NodeId,
+        observer: &mut dyn Observer<Node<M>>,
+    ) -> bool {
         self.read_journal(observer);
         let Some(at) = self.running(node).filter(|at| self.hosts[*at].status == Status::Up) else {
             return false;
@@ -204,14 +247,23 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         true
     }
 
-    pub(super) fn resume_host(&mut self, node: NodeId, observer: &mut dyn Observer<Node<M>>) -> bool {
+    pub(super) fn resume_host(
+        &mut self,
+        node: NodeId,
+        observer: &mut dyn Observer<Node<M>>,
+    ) -> bool {
         self.read_journal(observer);
-        let Some(at) = self.running(node).filter(|at| self.hosts[*at].status == Status::Paused) else {
+        let Some(at) = self.running(node).filter(|at| self.hosts[*at].status == Status::Paused)
+        else {
             return false;
         };
         self.hosts[at].status = Status::Up;
         self.runtime.handle().resume(self.hosts[at].madsim);
-        self.trace.emit_slowly(self.shared.now_ns(), observer, WorldEvent::Resumed { node, waiting: 0 });
+        self.trace.emit_slowly(
+            self.shared.now_ns(),
+            observer,
+            WorldEvent::Resumed { node, waiting: 0 },
+        );
         true
     }
 
@@ -228,7 +280,14 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         self.counters.requests += 1;
         self.shared.judge(wire::request(&request));
         let now_ns = self.shared.now_ns();
-        let event = WorldEvent::Requested { client, handle, to, request: &request, fate: Fate::default(), due_ns: now_ns };
+        let event = WorldEvent::Requested {
+            client,
+            handle,
+            to,
+            request: &request,
+            fate: Fate::default(),
+            due_ns: now_ns,
+        };
         self.trace.emit_slowly(now_ns, observer, event);
         self.gateways[at].ask(client, handle, request);
         true
@@ -243,13 +302,26 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
     ) -> bool {
         self.read_journal(observer);
         let cluster = self.cluster.get_or_insert_with(|| {
-            let clients = self.runtime.handle().get_node(self.clients).expect("the clients' machine");
+            let clients =
+                self.runtime.handle().get_node(self.clients).expect("the clients' machine");
             let env = SimEnv::of_clients(&self.shared, self.hosts.len());
-            ClusterGateway::open(&self.runtime, &clients, &env, self.hosts.iter().map(|host| &host.config.raft))
+            ClusterGateway::open(
+                &self.runtime,
+                &clients,
+                &env,
+                self.hosts.iter().map(|host| &host.config.raft),
+            )
         });
         self.counters.requests += 1;
         let (now_ns, to) = (self.shared.now_ns(), cluster.believed_leader());
-        let event = WorldEvent::Requested { client, handle, to, request: &request, fate: Fate::default(), due_ns: now_ns };
+        let event = WorldEvent::Requested {
+            client,
+            handle,
+            to,
+            request: &request,
+            fate: Fate::default(),
+            due_ns: now_ns,
+        };
         self.trace.emit_slowly(now_ns, observer, event);
         cluster.ask(client, handle, request, timeout_ns);
         true
@@ -262,7 +334,13 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         self.runtime.block_on(async { NetSim::current() })
     }
 
-    pub(super) fn cut_link(&mut self, from: NodeId, to: NodeId, cut: bool, observer: &mut dyn Observer<Node<M>>) -> bool {
+    pub(super) fn cut_link(
+        &mut self,
+        from: NodeId,
+        to: NodeId,
+        cut: bool,
+        observer: &mut dyn Observer<Node<M>>,
+    ) -> bool {
         self.read_journal(observer);
         let (Some(source), Some(target)) = (self.position(from), self.position(to)) else {
             return false;
@@ -278,17 +356,30 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         } else {
             self.network().clog_link(source, target);
         }
-        self.trace.emit_slowly(self.shared.now_ns(), observer, WorldEvent::CutChanged { from, to, cuts: now });
+        self.trace.emit_slowly(
+            self.shared.now_ns(),
+            observer,
+            WorldEvent::CutChanged { from, to, cuts: now },
+        );
         true
     }
 
-    pub(super) fn reset_connections(&mut self, one: NodeId, other: NodeId, observer: &mut dyn Observer<Node<M>>) -> bool {
+    pub(super) fn reset_connections(
+        &mut self,
+        one: NodeId,
+        other: NodeId,
+        observer: &mut dyn Observer<Node<M>>,
+    ) -> bool {
         self.read_journal(observer);
         let (Some(first), Some(second)) = (self.position(one), self.position(other)) else {
             return false;
         };
         let ends = self.shared.reset(first, second);
-        self.trace.emit_slowly(self.shared.now_ns(), observer, WorldEvent::ConnectionReset { one, other, in_flight: ends });
+        self.trace.emit_slowly(
+            self.shared.now_ns(),
+            observer,
+            WorldEvent::ConnectionReset { one, other, in_flight: ends },
+        );
         ends > 0
     }
 
@@ -306,10 +397,19 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         self.note_inexpressible(&weather);
         self.weather.insert((source, target), weather);
         let beyond = |ns: u64| ns.saturating_sub(self.base.latency_min_ns);
-        let same = (weather.latency_min_ns, weather.latency_max_ns) == (self.base.latency_min_ns, self.base.latency_max_ns);
-        let extra = if same { (0, 0) } else { (beyond(weather.latency_min_ns), beyond(weather.latency_max_ns)) };
+        let same = (weather.latency_min_ns, weather.latency_max_ns)
+            == (self.base.latency_min_ns, self.base.latency_max_ns);
+        let extra = if same {
+            (0, 0)
+        } else {
+            (beyond(weather.latency_min_ns), beyond(weather.latency_max_ns))
+        };
         self.shared.set_extra(source, target, extra);
-        self.trace.emit_slowly(self.shared.now_ns(), observer, WorldEvent::LinkWeatherSet { from, to, weather });
+        self.trace.emit_slowly(
+            self.shared.now_ns(),
+            observer,
+            WorldEvent::LinkWeatherSet { from, to, weather },
+        );
         true
     }
 
@@ -328,12 +428,21 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         let changed = self.shared.set_garble(source, target, faults.garble_ppm);
         if changed {
             let weather = self.weather.get(&(source, target)).copied().unwrap_or(self.base);
-            self.trace.emit_slowly(self.shared.now_ns(), observer, WorldEvent::LinkWeatherSet { from, to, weather });
+            self.trace.emit_slowly(
+                self.shared.now_ns(),
+                observer,
+                WorldEvent::LinkWeatherSet { from, to, weather },
+            );
         }
         changed
     }
 
-    pub(super) fn change_disk(&mut self, node: NodeId, weather: DiskWeather, observer: &mut dyn Observer<Node<M>>) -> bool {
+    pub(super) fn change_disk(
+        &mut self,
+        node: NodeId,
+        weather: DiskWeather,
+        observer: &mut dyn Observer<Node<M>>,
+    ) -> bool {
         self.read_journal(observer);
         let Some(at) = self.position(node) else { return false };
         let waker = {
@@ -344,7 +453,11 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         if let Some(waker) = waker {
             waker.wake();
         }
-        self.trace.emit_slowly(self.shared.now_ns(), observer, WorldEvent::DiskWeatherSet { node, weather });
+        self.trace.emit_slowly(
+            self.shared.now_ns(),
+            observer,
+            WorldEvent::DiskWeatherSet { node, weather },
+        );
         true
     }
 
@@ -372,40 +485,76 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         Some(dealt)
     }
 
-    pub(super) fn relieve_disk(&mut self, node: NodeId, id: u32, observer: &mut dyn Observer<Node<M>>) -> bool {
+    pub(super) fn relieve_disk(
+        &mut self,
+        node: NodeId,
+        id: u32,
+        observer: &mut dyn Observer<Node<M>>,
+    ) -> bool {
         self.read_journal(observer);
         let Some(at) = self.position(node) else { return false };
         let ended = self.shared.machine(at).device.relieve(id);
         if ended {
-            self.trace.emit_slowly(self.shared.now_ns(), observer, WorldEvent::DiskRelieved { node, id });
+            self.trace.emit_slowly(
+                self.shared.now_ns(),
+                observer,
+                WorldEvent::DiskRelieved { node, id },
+            );
         }
         ended
     }
 
-    pub(super) fn change_clock_rate(&mut self, node: NodeId, rate_ppm: u32, observer: &mut dyn Observer<Node<M>>) -> bool {
+    pub(super) fn change_clock_rate(
+        &mut self,
+        node: NodeId,
+        rate_ppm: u32,
+        observer: &mut dyn Observer<Node<M>>,
+    ) -> bool {
         self.read_journal(observer);
         if !(RATE_PPM_MIN..=RATE_PPM_MAX).contains(&rate_ppm) {
             return false;
         }
         let Some(at) = self.position(node) else { return false };
         self.shared.change_clock(at, |clock, now_ns| clock.set_rate(now_ns, rate_ppm));
-        self.trace.emit_slowly(self.shared.now_ns(), observer, WorldEvent::ClockRateSet { node, rate_ppm });
+        self.trace.emit_slowly(
+            self.shared.now_ns(),
+            observer,
+            WorldEvent::ClockRateSet { node, rate_ppm },
+        );
         true
     }
 
-    pub(super) fn jump_clock(&mut self, node: NodeId, by_ns: u64, observer: &mut dyn Observer<Node<M>>) -> bool {
+    pub(super) fn jump_clock(
+        &mut self,
+        node: NodeId,
+        by_ns: u64,
+        observer: &mut dyn Observer<Node<M>>,
+    ) -> bool {
         self.read_journal(observer);
         let Some(at) = self.running(node) else { return false };
         self.shared.change_clock(at, |clock, now_ns| clock.shift(now_ns, by_ns));
-        self.trace.emit_slowly(self.shared.now_ns(), observer, WorldEvent::ClockShifted { node, by_ns });
+        self.trace.emit_slowly(
+            self.shared.now_ns(),
+            observer,
+            WorldEvent::ClockShifted { node, by_ns },
+        );
         true
     }
 
-    pub(super) fn change_clock_offset(&mut self, node: NodeId, offset_ns: u64, observer: &mut dyn Observer<Node<M>>) -> bool {
+    pub(super) fn change_clock_offset(
+        &mut self,
+        node: NodeId,
+        offset_ns: u64,
+        observer: &mut dyn Observer<Node<M>>,
+    ) -> bool {
         self.read_journal(observer);
         let Some(at) = self.position(node) else { return false };
         self.hosts[at].clock_offset_ns = offset_ns;
-        self.trace.emit_slowly(self.shared.now_ns(), observer, WorldEvent::ClockOffsetSet { node, offset_ns });
+        self.trace.emit_slowly(
+            self.shared.now_ns(),
+            observer,
+            WorldEvent::ClockOffsetSet { node, offset_ns },
+        );
         true
     }
 }

@@ -1,5 +1,5 @@
-//! A test after a healthy run: one server stays, and meets connections that break the protocol. Then it pauses: briefly, which its
-//! client must not notice, and for long, which it must.
+//! A test after a healthy run: one server stays, and meets connections that break the protocol.
+//! Then it pauses: briefly, which its client must not notice, and for long, which it must.
 //!
 //! Not here: the connections ([`super::visitors`]).
 
@@ -46,7 +46,8 @@ fn servers_halt_in_order_and_defend_themselves() {
     let scenario = Scenario::parse("tight.ron", text).expect("a valid scenario");
     for seed in 0..squall_effort::pick(3, 12) {
         let plan = Arc::new(Plan::draw("tight", &scenario, seed));
-        let mut run = start_in::<_, Madsim<_>>(&plan, &KvSubject, How::default(), &mut ()).expect("valid settings");
+        let mut run = start_in::<_, Madsim<_>>(&plan, &KvSubject, How::default(), &mut ())
+            .expect("valid settings");
         while !run.is_over() {
             run.step(&mut ());
         }
@@ -61,7 +62,9 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
     pub(super) fn audit_defences(&self) -> Option<Box<Violation>> {
         // Node 2 has no tight limits.
         let order = if self.boot_key.is_multiple_of(2) { [2, 0] } else { [0, 2] };
-        let at = order.into_iter().find(|at| self.hosts.get(*at).is_some_and(|host| lock(&host.server).is_some()))?;
+        let at = order
+            .into_iter()
+            .find(|at| self.hosts.get(*at).is_some_and(|host| lock(&host.server).is_some()))?;
         let host = &self.hosts[at];
         let slot = lock(&host.server);
         let server = slot.as_ref()?;
@@ -78,18 +81,34 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         self.wait(limits.idle_ns + limits.keepalive_ns);
         let receive = |visitor: Visitor| {
             let who = visitor.who;
-            self.receive(at, server, visitor, limits.keepalive_ns).map_err(|what| format!("meets {who}, and {what}"))
+            self.receive(at, server, visitor, limits.keepalive_ns)
+                .map_err(|what| format!("meets {who}, and {what}"))
         };
-        let received = visitors::all(&host.config.raft, &limits, peer).into_iter().try_for_each(receive);
-        let has_leader = server.look(|node| node.core().is_some_and(|core| core.leader().is_some()));
-        let received = received.and_then(|()| receive(visitors::unknown_member(&host.config.raft, &limits, has_leader)));
-        let paused = || self.pause_briefly(at, limits.session_idle_ns).and_then(|()| self.fall_silent(at));
+        let received =
+            visitors::all(&host.config.raft, &limits, peer).into_iter().try_for_each(receive);
+        let has_leader =
+            server.look(|node| node.core().is_some_and(|core| core.leader().is_some()));
+        let received = received.and_then(|()| {
+            receive(visitors::unknown_member(&host.config.raft, &limits, has_leader))
+        });
+        let paused =
+            || self.pause_briefly(at, limits.session_idle_ns).and_then(|()| self.fall_silent(at));
         let received = received.and_then(|()| self.miss_peers(at, server, &limits));
-        let what = received.and_then(|()| self.be_mistaken(at)).and_then(|()| self.withdraw(at)).and_then(|()| paused()).err()?;
+        let what = received
+            .and_then(|()| self.be_mistaken(at))
+            .and_then(|()| self.withdraw(at))
+            .and_then(|()| paused())
+            .err()?;
         Some(Violation::new(Property::Transport, format!("after the run, node {} {what}", host.id)))
     }
 
-    fn receive(&self, at: usize, server: &Server<M, env::SimEnv>, visitor: Visitor, beat_ns: u64) -> Result<(), String> {
+    fn receive(
+        &self,
+        at: usize,
+        server: &Server<M, env::SimEnv>,
+        visitor: Visitor,
+        beat_ns: u64,
+    ) -> Result<(), String> {
         let Visitor { is_greeted, stays_ns: (min_ns, max_ns), counter, .. } = visitor;
         let before = counter(&server.stats());
         self.shared.machine(at).has_deaf_peers = visitor.is_deaf;
@@ -104,55 +123,79 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
             Err(if was_greeted { "answers it" } else { "does not answer its handshake" }.to_owned())
         } else if counter(&server.stats()) == before {
             Err("does not count the reason for which it hangs up".to_owned())
-        } else if server.look(|node| node.core().is_some_and(|core| core.hard_state().term >= visitors::TERM)) {
+        } else if server
+            .look(|node| node.core().is_some_and(|core| core.hard_state().term >= visitors::TERM))
+        {
             Err("adopts its term".to_owned())
         } else {
             Ok(())
         }
     }
 
-    /// Judges a server whose peers have been down for long. It still dials them as often as at first, or they would stay apart after
-    /// a long partition.
-    fn miss_peers(&self, at: usize, server: &Server<M, env::SimEnv>, limits: &Limits) -> Result<(), String> {
+    /// Judges a server whose peers have been down for long. It still dials them as often as at
+    /// first, or they would stay apart after a long partition.
+    fn miss_peers(
+        &self,
+        at: usize,
+        server: &Server<M, env::SimEnv>,
+        limits: &Limits,
+    ) -> Result<(), String> {
         let span_ns = limits.redial_max_ns + 2 * limits.handshake_ns + SLACK_NS;
         let before = server.stats().dial_failures;
         self.wait(span_ns);
-        let members = server.look(|node| node.core().map(|core| core.membership().members())).unwrap_or_default();
+        let members = server
+            .look(|node| node.core().map(|core| core.membership().members()))
+            .unwrap_or_default();
         let peers = members.iter().filter(|member| **member != self.hosts[at].id).count() as u64;
         match server.stats().dial_failures - before {
-            dials if dials < peers => Err(format!("dials its {peers} peers only {dials} times in {span_ns} ns")),
+            dials if dials < peers => {
+                Err(format!("dials its {peers} peers only {dials} times in {span_ns} ns"))
+            }
             _ => Ok(()),
         }
     }
 
-    /// Lets clients dial a server in place of another member. They must name the mistake, and dial again.
+    /// Lets clients dial a server in place of another member. They must name the mistake, and dial
+    /// again.
     fn be_mistaken(&self, at: usize) -> Result<(), String> {
         let right = gateway::options(at, &self.hosts[at].config.raft);
-        for wrong in
-            [Options { cluster: visitors::other(right.cluster), ..right.clone() }, Options { node: visitors::UNKNOWN, ..right }]
-        {
+        for wrong in [
+            Options { cluster: visitors::other(right.cluster), ..right.clone() },
+            Options { node: visitors::UNKNOWN, ..right },
+        ] {
             let env = env::SimEnv::of_clients(&self.shared, self.hosts.len());
             let dials = self.shared.dials().count(at);
             let trouble = self.as_client(async move {
                 let client = Client::new(env, wrong);
-                let trouble = client.ask(Request::Members, SLACK_NS).await.err().and_then(|_| client.trouble());
+                let trouble = client
+                    .ask(Request::Members, SLACK_NS)
+                    .await
+                    .err()
+                    .and_then(|_| client.trouble());
                 madsim::time::sleep(Duration::from_nanos(gateway::REDIAL_MAX_NS)).await;
                 trouble
             });
             if self.shared.dials().count(at) < dials + 2 {
-                return Err("greets a client that means another member, which never dials again".to_owned());
+                return Err(
+                    "greets a client that means another member, which never dials again".to_owned()
+                );
             }
             if !matches!(trouble, Some(Trouble::Stranger { .. })) {
-                return Err(format!("greets a client that means another member, which reports {trouble:?}"));
+                return Err(format!(
+                    "greets a client that means another member, which reports {trouble:?}"
+                ));
             }
         }
         Ok(())
     }
 
-    /// Lets a request run out of time while its client connects. The client says that it was never sent, and must keep to that.
+    /// Lets a request run out of time while its client connects. The client says that it was never
+    /// sent, and must keep to that.
     fn withdraw(&self, at: usize) -> Result<(), String> {
-        let (env, options) =
-            (env::SimEnv::of_clients(&self.shared, self.hosts.len()), gateway::options(at, &self.hosts[at].config.raft));
+        let (env, options) = (
+            env::SimEnv::of_clients(&self.shared, self.hosts.len()),
+            gateway::options(at, &self.hosts[at].config.raft),
+        );
         let answer = self.as_client(async move {
             let client = Client::new(env, options);
             let answer = client.ask(visitors::WITHDRAWN, 1).await;
@@ -166,12 +209,16 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
     }
 
     /// Runs a task on the clients' machine.
-    pub(super) fn as_client<T: Send + 'static>(&self, task: impl Future<Output = T> + Send + 'static) -> T {
+    pub(super) fn as_client<T: Send + 'static>(
+        &self,
+        task: impl Future<Output = T> + Send + 'static,
+    ) -> T {
         let clients = self.runtime.handle().get_node(self.clients).expect("the clients' machine");
         self.runtime.block_on(clients.spawn(task)).expect("nobody aborts it")
     }
 
-    /// Pauses a server for longer than a client may be silent. Its client speaks meanwhile, so it must keep the connection.
+    /// Pauses a server for longer than a client may be silent. Its client speaks meanwhile, so it
+    /// must keep the connection.
     fn pause_briefly(&self, at: usize, idle_ns: u64) -> Result<(), String> {
         let (host, gateway) = (&self.hosts[at], &self.gateways[at]);
         let before = (gateway.unanswered(), gateway.lost());
@@ -183,15 +230,20 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         if (gateway.unanswered(), gateway.lost()) == before {
             Ok(())
         } else {
-            Err(format!("is paused for {idle_ns} ns, and then does not answer the request that came meanwhile"))
+            Err(format!(
+                "is paused for {idle_ns} ns, and then does not answer the request that came \
+                 meanwhile"
+            ))
         }
     }
 
-    /// Pauses a server with an open request. Its client must give the connection up, and each handshake that follows.
+    /// Pauses a server with an open request. Its client must give the connection up, and each
+    /// handshake that follows.
     fn fall_silent(&self, at: usize) -> Result<(), String> {
         let (host, gateway) = (&self.hosts[at], &self.gateways[at]);
         let options = gateway::options(at, &host.config.raft);
-        let limit_ns = options.silence_ns + 3 * options.keepalive_ns + gateway::dial_ns_max(&host.config.raft);
+        let limit_ns =
+            options.silence_ns + 3 * options.keepalive_ns + gateway::dial_ns_max(&host.config.raft);
         self.runtime.handle().pause(host.madsim);
         gateway.ask(ClientId(0), RequestHandle(0), Request::Members);
         self.wait(limit_ns);
@@ -208,7 +260,8 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
     }
 }
 
-/// Stays until the server hangs up, or should have. Returns whether the server said anything, and the time of the stay.
+/// Stays until the server hangs up, or should have. Returns whether the server said anything, and
+/// the time of the stay.
 async fn visit(address: String, visitor: Visitor, beat: Duration) -> io::Result<(bool, Duration)> {
     let mut crowd = Vec::new();
     for _ in 0..visitor.behind {

@@ -1,4 +1,5 @@
-//! Judges how often clients dial a member that they cannot reach. They ask another member meanwhile, which would hide long pauses.
+//! Judges how often clients dial a member that they cannot reach. They ask another member
+//! meanwhile, which would hide long pauses.
 
 use std::collections::BTreeMap;
 
@@ -26,13 +27,16 @@ impl Dials {
     /// If the last attempt is too long ago.
     pub(super) fn begin(&mut self, machine: usize, now_ns: u64) -> Verdict {
         *self.counts.entry(machine).or_default() += 1;
-        let (before_ns, max_ns) = (self.failed_ns.insert(machine, now_ns).unwrap_or(now_ns), self.pause_ns_max);
+        let (before_ns, max_ns) =
+            (self.failed_ns.insert(machine, now_ns).unwrap_or(now_ns), self.pause_ns_max);
         let paused_ns = now_ns - before_ns;
         if paused_ns <= max_ns {
             return Ok(());
         }
-        let found =
-            format!("found {paused_ns} ns between two dials of a client to machine {machine}, expected at most {max_ns} ns");
+        let found = format!(
+            "found {paused_ns} ns between two dials of a client to machine {machine}, expected at \
+             most {max_ns} ns"
+        );
         Err(Violation::new(Property::Transport, found))
     }
 

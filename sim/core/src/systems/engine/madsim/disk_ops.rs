@@ -1,6 +1,8 @@
-//! Judges how a driver carries out the disk operations of its node: each one once, and with the disk's own result.
+//! Judges how a driver carries out the disk operations of its node: each one once, and with the
+//! disk's own result.
 //!
-//! Not here: whether the node waits for a result before it relies on it, which the run's judge of disks knows.
+//! Not here: whether the node waits for a result before it relies on it, which the run's judge of
+//! disks knows.
 
 use std::collections::VecDeque;
 
@@ -38,14 +40,23 @@ impl DiskOps {
     ///
     /// # Errors
     /// If it is the wrong one. A commit must not wait behind the writes of a snapshot.
-    pub(super) fn enqueue(&self, node: NodeId, what: &DiskOp, is_of_snapshots: bool) -> Result<(), Box<Violation>> {
-        let (DiskOp::Write { file, .. } | DiskOp::WriteSync { file, .. }) = what else { return Ok(()) };
-        let is_snapshot = matches!(Owner::of(file), Owner::PartOfSnapshot(_) | Owner::UnfinishedSnapshot(_));
+    pub(super) fn enqueue(
+        &self,
+        node: NodeId,
+        what: &DiskOp,
+        is_of_snapshots: bool,
+    ) -> Result<(), Box<Violation>> {
+        let (DiskOp::Write { file, .. } | DiskOp::WriteSync { file, .. }) = what else {
+            return Ok(());
+        };
+        let is_snapshot =
+            matches!(Owner::of(file), Owner::PartOfSnapshot(_) | Owner::UnfinishedSnapshot(_));
         // A start writes the identity files before there is any commit.
         if is_snapshot == is_of_snapshots || self.has_halted || Owner::of(file) == Owner::Identity {
             return Ok(());
         }
-        let found = format!("found `{}` of node {node} in the wrong queue to its disk", DiskOpText(what));
+        let found =
+            format!("found `{}` of node {node} in the wrong queue to its disk", DiskOpText(what));
         Err(Violation::new(Property::Liveness, found))
     }
 
@@ -54,12 +65,21 @@ impl DiskOps {
     /// # Errors
     /// If the node does not wait for such an operation.
     pub(super) fn begin(&mut self, node: NodeId, what: &DiskOp) -> Result<(), Box<Violation>> {
-        match self.asked.iter().position(|(_, asked)| asked == what).and_then(|at| self.asked.remove(at)) {
+        match self
+            .asked
+            .iter()
+            .position(|(_, asked)| asked == what)
+            .and_then(|at| self.asked.remove(at))
+        {
             Some(order) => {
                 self.begun.push_back(order);
                 Ok(())
             }
-            None => Err(violation(node, what, "carried out, expected only what the node asks for, and once")),
+            None => Err(violation(
+                node,
+                what,
+                "carried out, expected only what the node asks for, and once",
+            )),
         }
     }
 
@@ -73,21 +93,32 @@ impl DiskOps {
         self.done.extend(self.begun.pop_front().map(|(op, what)| (op, what, result.clone())));
     }
 
-    /// The node hears the result of an operation. If that is too early, the judge of disks finds out what the node does with it.
+    /// The node hears the result of an operation. If that is too early, the judge of disks finds
+    /// out what the node does with it.
     ///
     /// # Errors
     /// If the disk had another result.
-    pub(super) fn report(&mut self, node: NodeId, op: OpId, result: &DiskResult) -> Result<(), Box<Violation>> {
+    pub(super) fn report(
+        &mut self,
+        node: NodeId,
+        op: OpId,
+        result: &DiskResult,
+    ) -> Result<(), Box<Violation>> {
         let at = self.done.iter().position(|(done, ..)| *done == op);
         match at.map(|at| self.done.swap_remove(at)) {
-            Some((_, what, had)) if had != *result => Err(violation(node, &what, "reported with another result than the disk's")),
+            Some((_, what, had)) if had != *result => {
+                Err(violation(node, &what, "reported with another result than the disk's"))
+            }
             _ => Ok(()),
         }
     }
 }
 
 fn violation(node: NodeId, what: &DiskOp, how: &str) -> Box<Violation> {
-    Violation::new(Property::AcknowledgedDurable, format!("found `{}` of node {node} {how}", DiskOpText(what)))
+    Violation::new(
+        Property::AcknowledgedDurable,
+        format!("found `{}` of node {node} {how}", DiskOpText(what)),
+    )
 }
 
 #[cfg(test)]
@@ -110,8 +141,14 @@ mod tests {
         disk_ops.begin(NODE, &DiskOp::SyncDir).expect("it was asked for");
         disk_ops.begin(NODE, &DiskOp::List).expect("the next one may begin before");
         disk_ops.end(&Err(DiskError::Io));
-        assert!(disk_ops.begin(NODE, &DiskOp::SyncDir).is_err(), "a failed operation is not repeated");
-        assert!(disk_ops.report(NODE, op(2), &Ok(DiskReply::Done)).is_ok(), "another judge knows what comes of it");
+        assert!(
+            disk_ops.begin(NODE, &DiskOp::SyncDir).is_err(),
+            "a failed operation is not repeated"
+        );
+        assert!(
+            disk_ops.report(NODE, op(2), &Ok(DiskReply::Done)).is_ok(),
+            "another judge knows what comes of it"
+        );
         assert!(disk_ops.report(NODE, op(1), &Ok(DiskReply::Done)).is_err());
         disk_ops.end(&Ok(DiskReply::Done));
         assert!(disk_ops.report(NODE, op(2), &Ok(DiskReply::Done)).is_ok());

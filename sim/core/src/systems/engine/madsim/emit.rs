@@ -27,17 +27,25 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         match entry {
             Entry::Sent { from, to, message } => {
                 self.counters.messages += 1;
-                let event = WorldEvent::Sent { from, to, message: &message, fate: Fate::default(), due_ns: at_ns };
+                let event = WorldEvent::Sent {
+                    from,
+                    to,
+                    message: &message,
+                    fate: Fate::default(),
+                    due_ns: at_ns,
+                };
                 let number = self.trace.emit_slowly(at_ns, observer, event);
                 self.transport.sent(number, from, to, message);
             }
             Entry::Delivered { from, to, message } => {
                 self.counters.delivered += 1;
-                let sent = self.transport.delivered(from, to, &message).unwrap_or_else(|violation| {
-                    self.violation.get_or_insert(violation);
-                    0
-                });
-                let event = WorldEvent::Delivered { from, to, message: &message, sent, copy: false };
+                let sent =
+                    self.transport.delivered(from, to, &message).unwrap_or_else(|violation| {
+                        self.violation.get_or_insert(violation);
+                        0
+                    });
+                let event =
+                    WorldEvent::Delivered { from, to, message: &message, sent, copy: false };
                 self.trace.emit_slowly(at_ns, observer, event);
             }
             Entry::TimerFired { node, local } => {
@@ -45,13 +53,25 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
                 self.trace.emit_slowly(at_ns, observer, WorldEvent::TimerFired { node, local });
             }
             Entry::Observed { node, observation } => {
-                self.trace.emit_slowly(at_ns, observer, WorldEvent::Observed { node, observation: &observation });
+                self.trace.emit_slowly(
+                    at_ns,
+                    observer,
+                    WorldEvent::Observed { node, observation: &observation },
+                );
             }
             Entry::DiskStarted { node, op, what } => {
-                self.trace.emit_slowly(at_ns, observer, WorldEvent::DiskStarted { node, op, what: &what });
+                self.trace.emit_slowly(
+                    at_ns,
+                    observer,
+                    WorldEvent::DiskStarted { node, op, what: &what },
+                );
             }
             Entry::DiskTouched { node, op, touch } => {
-                self.trace.emit_slowly(at_ns, observer, WorldEvent::DiskTouched { node, op, touch });
+                self.trace.emit_slowly(
+                    at_ns,
+                    observer,
+                    WorldEvent::DiskTouched { node, op, touch },
+                );
             }
             Entry::DiskDone { node, op, what, result, disk } => {
                 self.counters.disk_ops += 1;
@@ -61,7 +81,14 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
             Entry::Halted { node, reason } => self.halted(at_ns, node, reason, observer),
             Entry::Reply { client, handle, from, reply } => {
                 self.counters.replies += 1;
-                let event = WorldEvent::ReplyDelivered { client, handle, from, reply: &reply, sent: 0, copy: false };
+                let event = WorldEvent::ReplyDelivered {
+                    client,
+                    handle,
+                    from,
+                    reply: &reply,
+                    sent: 0,
+                    copy: false,
+                };
                 self.trace.emit_slowly(at_ns, observer, event);
                 self.steps.push_back(Step::Reply { client, handle, from, reply });
             }
@@ -88,6 +115,10 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         // Only a sync changes the promised files, and each sync brings a copy of its disk along.
         let machine = self.shared.machine(at);
         let disk = disk.unwrap_or_else(|| machine.device.disk());
-        self.trace.emit_slowly(at_ns, observer, WorldEvent::DiskDone { node, op, what, result, disk });
+        self.trace.emit_slowly(
+            at_ns,
+            observer,
+            WorldEvent::DiskDone { node, op, what, result, disk },
+        );
     }
 }

@@ -25,7 +25,8 @@ use crate::disk::device::Completed;
 use crate::entropy::v1::{between, mix};
 pub(super) use crate::systems::engine::settings::address;
 
-/// The shortest sleep that madsim allows. A shorter latency of the disk is added to the next operation.
+/// The shortest sleep that madsim allows. A shorter latency of the disk is added to the next
+/// operation.
 const SLEEP_MIN_NS: u64 = 1_000_000;
 
 /// One of so many operations in the queue of snapshots is late.
@@ -45,7 +46,8 @@ fn machine_of(address: &str) -> usize {
     address.parse().map_or(usize::MAX, |address: SocketAddr| machine_at(address.ip()))
 }
 
-/// The address behind a name of [`crate::systems::engine::settings::name`]. An address stands for itself.
+/// The address behind a name of [`crate::systems::engine::settings::name`]. An address stands for
+/// itself.
 fn resolve(name: &str) -> &str {
     name.split_once('@').map_or(name, |(_, address)| address)
 }
@@ -73,7 +75,13 @@ pub(super) enum Queue {
 impl SimEnv {
     /// The machine of the clients.
     pub(super) fn of_clients(shared: &Arc<Shared>, machine: usize) -> Self {
-        Self { shared: Arc::clone(shared), machine, boot: BootNumber(0), apply_time: Default::default(), queue: Queue::Only }
+        Self {
+            shared: Arc::clone(shared),
+            machine,
+            boot: BootNumber(0),
+            apply_time: Default::default(),
+            queue: Queue::Only,
+        }
     }
 
     fn node(&self) -> NodeId {
@@ -125,7 +133,11 @@ impl Env for SimEnv {
 
     async fn addresses(&self, name: &str) -> io::Result<Vec<String>> {
         let address = resolve(name);
-        self.shared.machine(self.machine).dialled.entry(machine_of(address)).or_insert_with(|| name.to_owned());
+        self.shared
+            .machine(self.machine)
+            .dialled
+            .entry(machine_of(address))
+            .or_insert_with(|| name.to_owned());
         Ok(vec![address.to_owned()])
     }
 
@@ -168,14 +180,23 @@ impl Env for SimEnv {
 
 /// The disk.
 impl SimEnv {
-    /// Waits until the device is free for this queue. Some operations on snapshots are late, so that the log overtakes them.
+    /// Waits until the device is free for this queue. Some operations on snapshots are late, so
+    /// that the log overtakes them.
     async fn take_turn(&self, what: &DiskOp) -> Option<MutexGuard<'_, ()>> {
         let (Queue::OfLog(turns) | Queue::OfSnapshots(turns)) = &self.queue else { return None };
         let is_of_snapshots = matches!(self.queue, Queue::OfSnapshots(_));
-        let verdict = self.shared.machine(self.machine).pending_ops.enqueue(self.node(), what, is_of_snapshots);
+        let verdict = self.shared.machine(self.machine).pending_ops.enqueue(
+            self.node(),
+            what,
+            is_of_snapshots,
+        );
         self.shared.judge(verdict);
         if is_of_snapshots && self.entropy().is_multiple_of(LATE_ONE_IN) {
-            self.shared.sleep_until(self.shared.now_ns() + between(self.entropy(), SLEEP_MIN_NS, LATE_NS_MAX)).await;
+            self.shared
+                .sleep_until(
+                    self.shared.now_ns() + between(self.entropy(), SLEEP_MIN_NS, LATE_NS_MAX),
+                )
+                .await;
         }
         Some(turns.lock().await)
     }
@@ -189,7 +210,8 @@ impl SimEnv {
         let op = OpId { boot: self.boot, seq: machine.disk_ops };
         machine.device.issue(op, what);
         let (latency_ns, _) = machine.device.head_latency().unwrap_or_default();
-        machine.disk_busy_ns = machine.disk_busy_ns.max(self.shared.now_ns()).saturating_add(latency_ns);
+        machine.disk_busy_ns =
+            machine.disk_busy_ns.max(self.shared.now_ns()).saturating_add(latency_ns);
         machine.disk_busy_ns
     }
 
@@ -212,12 +234,19 @@ impl SimEnv {
         machine.pending_ops.end(&result);
         let (op, what) = (issued.op, issued.what);
         let is_sync = what.is_sync();
-        let disk = (is_sync && self.shared.journal().watch.disks).then(|| machine.device.disk().clone());
+        let disk =
+            (is_sync && self.shared.journal().watch.disks).then(|| machine.device.disk().clone());
         drop(machine);
         if let Some(touch) = touch {
             self.shared.write(Entry::DiskTouched { node: self.node(), op, touch });
         }
-        self.shared.write(Entry::DiskDone { node: self.node(), op, what, result: result.clone(), disk });
+        self.shared.write(Entry::DiskDone {
+            node: self.node(),
+            op,
+            what,
+            result: result.clone(),
+            disk,
+        });
         result
     }
 }
@@ -243,7 +272,8 @@ impl Future for Sleep {
         {
             return Poll::Pending;
         }
-        let bell = Bell::Task { machine: self.machine, local: self.until, waker: cx.waker().clone() };
+        let bell =
+            Bell::Task { machine: self.machine, local: self.until, waker: cx.waker().clone() };
         self.alarm = Some(self.shared.set_alarm(end_ns, bell));
         Poll::Pending
     }
@@ -257,7 +287,8 @@ impl Drop for Sleep {
     }
 }
 
-/// On a machine with flaky sockets, one of so many attempts to accept a connection fails. The connection waits for the next one.
+/// On a machine with flaky sockets, one of so many attempts to accept a connection fails. The
+/// connection waits for the next one.
 const ACCEPTS_PER_ERROR: u64 = 8;
 
 /// The listener of a machine.
@@ -272,7 +303,9 @@ impl env::Listener for Incoming {
 
     async fn accept(&mut self) -> io::Result<Stream> {
         self.attempts += 1;
-        if self.attempts.is_multiple_of(ACCEPTS_PER_ERROR) && self.env.shared.machine(self.env.machine).has_flaky_sockets {
+        if self.attempts.is_multiple_of(ACCEPTS_PER_ERROR)
+            && self.env.shared.machine(self.env.machine).has_flaky_sockets
+        {
             return Err(io::Error::other("too many open files"));
         }
         let (stream, _) = self.listener.accept().await?;

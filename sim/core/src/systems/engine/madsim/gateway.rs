@@ -1,6 +1,7 @@
 //! Connects the run's clients to the driver: one connection to each node, which all clients share.
 //!
-//! It counts the requests without an answer. Clients ask again, which would hide one that was forgotten.
+//! It counts the requests without an answer. Clients ask again, which would hide one that was
+//! forgotten.
 //!
 //! Not here: the clients' operations and their timing ([`crate::run::clients`]).
 
@@ -24,10 +25,12 @@ use crate::world::{ClientId, RequestHandle};
 /// The longest pause between two attempts to connect.
 pub(super) const REDIAL_MAX_NS: u64 = 100_000_000;
 
-/// The longest time without a frame to a node, well below the time after which it closes a silent connection.
+/// The longest time without a frame to a node, well below the time after which it closes a silent
+/// connection.
 const KEEPALIVE_NS: u64 = 300_000_000;
 
-/// The longest wait before a shutdown, for an answer that shows that the node has read all earlier requests.
+/// The longest wait before a shutdown, for an answer that shows that the node has read all earlier
+/// requests.
 const PROBE_NS: u64 = 50_000_000;
 
 /// The options of a client's connection to the node on a machine.
@@ -40,8 +43,8 @@ pub(super) fn options(machine: usize, raft: &Config) -> Options {
     }
 }
 
-/// The longest time between two dials with these options. Connecting and the handshake have a limit each, and one timer of madsim
-/// may be late by a millisecond.
+/// The longest time between two dials with these options. Connecting and the handshake have a limit
+/// each, and one timer of madsim may be late by a millisecond.
 pub(super) const fn dial_ns_max(raft: &Config) -> u64 {
     raft.timing.election_timeout_max_ns.saturating_mul(2).saturating_add(REDIAL_MAX_NS + 5_000_000)
 }
@@ -76,7 +79,13 @@ impl Counts {
 
 impl Gateway {
     /// Begins to connect to a node.
-    pub(super) fn open(runtime: &Runtime, clients: &NodeHandle, env: &SimEnv, machine: usize, raft: &Config) -> Self {
+    pub(super) fn open(
+        runtime: &Runtime,
+        clients: &NodeHandle,
+        env: &SimEnv,
+        machine: usize,
+        raft: &Config,
+    ) -> Self {
         let (node, options, of_client) = (raft.me.node, options(machine, raft), env.clone());
         let opened = clients.spawn(async move { Arc::new(Client::new(of_client, options)) });
         let connection = runtime.block_on(opened).expect("nobody aborts it");
@@ -84,7 +93,8 @@ impl Gateway {
         Self { node, machine, connection, shared, clients, counts: Arc::default() }
     }
 
-    /// The number of requests that have neither an answer nor lost their connection. Admin requests do not count.
+    /// The number of requests that have neither an answer nor lost their connection. Admin requests
+    /// do not count.
     pub(super) fn unanswered(&self) -> u64 {
         self.counts.unanswered.load(Relaxed)
     }
@@ -104,7 +114,8 @@ impl Gateway {
         self.counts.not_ready.load(Relaxed)
     }
 
-    /// Waits until the node has read everything that was sent to it. False if that takes too long, or a request is not sent yet.
+    /// Waits until the node has read everything that was sent to it. False if that takes too long,
+    /// or a request is not sent yet.
     pub(super) async fn is_heard(&self) -> bool {
         let is_last = self.counts.unsent.load(Relaxed) == 0;
         self.connection.ask(Request::Members, PROBE_NS).await.is_ok() && is_last
@@ -112,9 +123,10 @@ impl Gateway {
 
     /// Sends a request. Its answer, if there is one, comes through the journal.
     pub(super) fn ask(&self, client: ClientId, handle: RequestHandle, request: Request) {
-        let (from, connection, shared) = (self.node, Arc::clone(&self.connection), Arc::clone(&self.shared));
-        // This task is never awaited. The number of such tasks is bounded, because each client of the run waits before it
-        // asks again.
+        let (from, connection, shared) =
+            (self.node, Arc::clone(&self.connection), Arc::clone(&self.shared));
+        // This task is never awaited. The number of such tasks is bounded, because each client of
+        // the run waits before it asks again.
         let (counts, is_admin) = (Arc::clone(&self.counts), is_patient(&request));
         counts.waiting(is_admin).fetch_add(1, Relaxed);
         counts.unsent.fetch_add(1, Relaxed);
@@ -138,10 +150,15 @@ impl Gateway {
     }
 }
 
-/// Judges a command that was refused as `Busy`. That promises that it has no effect, which only the node can know.
+/// Judges a command that was refused as `Busy`. That promises that it has no effect, which only the
+/// node can know.
 fn take_refusal(shared: &Shared, machine: usize, node: NodeId) -> Verdict {
-    let invented =
-        || Violation::new(Property::ExactlyOnce, format!("the server of node {node} refuses a command that its node took"));
+    let invented = || {
+        Violation::new(
+            Property::ExactlyOnce,
+            format!("the server of node {node} refuses a command that its node took"),
+        )
+    };
     let refusals = &mut shared.machine(machine).refusals;
     *refusals = refusals.checked_sub(1).ok_or_else(invented)?;
     Ok(())

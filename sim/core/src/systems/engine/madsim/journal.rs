@@ -1,8 +1,8 @@
 //! The events of a step of madsim's executor, in order, until the run reads them.
 //!
-//! Tasks cannot borrow the run's observer. They write entries with their times here, and the arena reads these between
-//! two steps. Urgent entries end the step ([`Journal::urgent`]): answers, wake-ups, halts, and all events that may fire a
-//! trigger.
+//! Tasks cannot borrow the run's observer. They write entries with their times here, and the arena
+//! reads these between two steps. Urgent entries end the step ([`Journal::urgent`]): answers,
+//! wake-ups, halts, and all events that may fire a trigger.
 //!
 //! Not here: the events that the entries become ([`crate::world::WorldEvent`]).
 
@@ -50,7 +50,8 @@ pub(super) enum Entry {
         op: OpId,
         touch: DiskAnomaly,
     },
-    /// Has a copy of the disk if the operation was a sync. The checkers read the promised files from it.
+    /// Has a copy of the disk if the operation was a sync. The checkers read the promised files
+    /// from it.
     DiskDone {
         node: NodeId,
         op: OpId,
@@ -89,7 +90,8 @@ impl Journal {
     pub(super) fn write(&mut self, at_ns: u64, entry: Entry) -> bool {
         let urgent = match &entry {
             Entry::Reply { .. } | Entry::Woken { .. } | Entry::Halted { .. } => true,
-            // This depends only on the plan. Checkers must not change the moments at which the executor is interrupted.
+            // This depends only on the plan. Checkers must not change the moments at which the
+            // executor is interrupted.
             Entry::DiskDone { .. } | Entry::Observed { .. } => self.watch.triggers,
             _ => self.entries.len() >= ENTRIES_MAX,
         };

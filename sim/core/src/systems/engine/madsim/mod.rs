@@ -1,13 +1,15 @@
 //! The second arena: the production driver on madsim's executor and TCP, with our disks and clocks.
 //!
-//! The driver's tasks run inside madsim's executor, and the run stays outside. The run injects faults between two steps.
-//! A step runs the executor until the journal has an urgent entry. Entries are emitted in order and with their times, so
-//! observers see the same events here as in the world.
+//! The driver's tasks run inside madsim's executor, and the run stays outside. The run injects
+//! faults between two steps. A step runs the executor until the journal has an urgent entry.
+//! Entries are emitted in order and with their times, so observers see the same events here as in
+//! the world.
 //!
-//! Streams cannot express loss, duplication and reordering of messages, or a link that is faster than the network.
-//! Requests for these are counted, never silently skipped.
+//! Streams cannot express loss, duplication and reordering of messages, or a link that is faster
+//! than the network. Requests for these are counted, never silently skipped.
 //!
-//! Not here: other runs, threads and the watchdog ([`crate::runner`]). Read next: `shared`, `env`, `stream`.
+//! Not here: other runs, threads and the watchdog ([`crate::runner`]). Read next: `shared`, `env`,
+//! `stream`.
 
 mod alarms;
 mod audit;
@@ -64,7 +66,9 @@ use crate::entropy::{Entropy, Owner};
 use crate::network::{LinkFaults, LinkWeather};
 use crate::scenario::Capability;
 use crate::world::trace::Trace;
-use crate::world::{ClientId, Counters, Observer, RequestHandle, Settings, Status, Step, WorldEvent};
+use crate::world::{
+    ClientId, Counters, Observer, RequestHandle, Settings, Status, Step, WorldEvent,
+};
 
 pub(crate) const PROVIDES: &[Need] = &Need::ALL;
 
@@ -172,10 +176,17 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         let disk_key = entropy.key(Owner::Disk, 0);
         // One machine more than there are nodes: all clients live on the last one.
         let machines = (0..=nodes.len() as u64)
-            .map(|at| Machine::new(Device::new(mix(disk_key, at, 0, 0, Field::Device as u64), settings.disks)))
+            .map(|at| {
+                Machine::new(Device::new(
+                    mix(disk_key, at, 0, 0, Field::Device as u64),
+                    settings.disks,
+                ))
+            })
             .collect();
-        let dial_ns_max = nodes.iter().map(|(_, config)| gateway::dial_ns_max(&config.raft)).max().unwrap_or(0);
-        let shared = Arc::new(Shared::new(madsim_time(&runtime), machines, Dials::new(dial_ns_max)));
+        let dial_ns_max =
+            nodes.iter().map(|(_, config)| gateway::dial_ns_max(&config.raft)).max().unwrap_or(0);
+        let shared =
+            Arc::new(Shared::new(madsim_time(&runtime), machines, Dials::new(dial_ns_max)));
         let machine = |at: usize| runtime.create_node().ip(env::ip(at)).build();
         let hosts: Vec<Host<M>> = nodes
             .into_iter()
@@ -195,10 +206,14 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
             .collect();
         let clients = machine(hosts.len());
         let env = SimEnv::of_clients(&shared, hosts.len());
-        let gateways =
-            hosts.iter().enumerate().map(|(at, host)| Gateway::open(&runtime, &clients, &env, at, &host.config.raft)).collect();
+        let gateways = hosts
+            .iter()
+            .enumerate()
+            .map(|(at, host)| Gateway::open(&runtime, &clients, &env, at, &host.config.raft))
+            .collect();
         let keeper = Arc::clone(&shared);
-        let timekeeper = runtime.block_on(async { madsim::task::spawn(keeper.keep_time()).abort_handle() });
+        let timekeeper =
+            runtime.block_on(async { madsim::task::spawn(keeper.keep_time()).abort_handle() });
         let mut arena = Self {
             hosts,
             driver: None,
@@ -232,21 +247,29 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
 
     /// Lets time pass, and at least a millisecond. Its events stay in the journal.
     fn wait(&self, span_ns: u64) {
-        self.runtime.block_on(async move { madsim::time::sleep(Duration::from_nanos(span_ns)).await });
+        self.runtime
+            .block_on(async move { madsim::time::sleep(Duration::from_nanos(span_ns)).await });
     }
 
-    /// Lets every node answer what it was asked, unless a fault is in its way. Then all of them know each other's release, too.
+    /// Lets every node answer what it was asked, unless a fault is in its way. Then all of them
+    /// know each other's release, too.
     fn await_answers(&mut self) {
         let lost = |gateways: &[Gateway]| gateways.iter().map(Gateway::lost).sum::<u64>();
         let lost_before = lost(&self.gateways);
         // A client may not have noticed yet that a node has just been restarted.
-        let is_calm = self.hosts.iter().all(|host| host.started_ns + NOTICE_NS < self.shared.now_ns());
-        if self.hosts.iter().any(|host| host.status != Status::Up) || self.cuts.values().any(|cuts| *cuts > 0) {
+        let is_calm =
+            self.hosts.iter().all(|host| host.started_ns + NOTICE_NS < self.shared.now_ns());
+        if self.hosts.iter().any(|host| host.status != Status::Up)
+            || self.cuts.values().any(|cuts| *cuts > 0)
+        {
             return;
         }
         let is_at_rest = self.is_at_rest;
-        let unanswered = |gateway: &Gateway| gateway.unanswered() + if is_at_rest { gateway.unanswered_requests() } else { 0 };
-        let open = |gateways: &[Gateway]| gateways.iter().position(|gateway| unanswered(gateway) > 0);
+        let unanswered = |gateway: &Gateway| {
+            gateway.unanswered() + if is_at_rest { gateway.unanswered_requests() } else { 0 }
+        };
+        let open =
+            |gateways: &[Gateway]| gateways.iter().position(|gateway| unanswered(gateway) > 0);
         for _ in 0..TIMEOUT {
             if open(&self.gateways).is_none() {
                 break;
@@ -254,48 +277,76 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
             self.wait(100_000_000);
         }
         // A node that was started with a damaged disk may have halted meanwhile.
-        if self.hosts.iter().any(|host| lock(&host.server).as_ref().is_none_or(|server| server.halted().is_some())) {
+        if self
+            .hosts
+            .iter()
+            .any(|host| lock(&host.server).as_ref().is_none_or(|server| server.halted().is_some()))
+        {
             return;
         }
         if let Some(at) = open(&self.gateways) {
             let (node, count) = (self.hosts[at].id, unanswered(&self.gateways[at]));
-            let found = format!("node {node} leaves {count} requests without an answer, though nothing is in its way");
+            let found = format!(
+                "node {node} leaves {count} requests without an answer, though nothing is in its \
+                 way"
+            );
             self.violation.get_or_insert_with(|| Violation::new(Property::Liveness, found));
         }
         let lost = lost(&self.gateways) - lost_before;
         if lost > 0 && is_calm {
-            let found = format!("found {lost} requests that lost their connection, though nothing is in its way");
+            let found = format!(
+                "found {lost} requests that lost their connection, though nothing is in its way"
+            );
             self.violation.get_or_insert_with(|| Violation::new(Property::Liveness, found));
         }
         // A removed node no longer hears the members, so it does not learn of their upgrades.
         let knows_older = |host: &&Host<M>| {
-            let is_member = |node: &Node<M>| node.core().is_some_and(|core| core.membership().contains(host.id));
-            lock(&host.server).as_ref().is_some_and(|server| server.look(|node| node.knows_older_release() && is_member(node)))
+            let is_member = |node: &Node<M>| {
+                node.core().is_some_and(|core| core.membership().contains(host.id))
+            };
+            lock(&host.server).as_ref().is_some_and(|server| {
+                server.look(|node| node.knows_older_release() && is_member(node))
+            })
         };
         let is_older = self.hosts.iter().any(|host| host.is_older);
         if let Some(host) = self.hosts.iter().find(knows_older).filter(|_| !is_older) {
-            let found = format!("node {} does without what older releases lack, though all members are upgraded", host.id);
+            let found = format!(
+                "node {} does without what older releases lack, though all members are upgraded",
+                host.id
+            );
             self.violation.get_or_insert_with(|| Violation::new(Property::Liveness, found));
         }
     }
 
-    /// Judges the servers while no task can run. The next request or ping would push forgotten work along.
+    /// Judges the servers while no task can run. The next request or ping would push forgotten work
+    /// along.
     fn audit_servers(&mut self) {
         for host in self.hosts.iter().filter(|host| host.status == Status::Up) {
             if let Some(Err(error)) = lock(&host.server).as_ref().map(Server::audit) {
-                self.violation.get_or_insert_with(|| Violation::new(Property::Bounded, format!("node {}: {error}", host.id)));
+                self.violation.get_or_insert_with(|| {
+                    Violation::new(Property::Bounded, format!("node {}: {error}", host.id))
+                });
             }
         }
     }
 
-    /// Lets a cluster without faults rest for longer than any connection may be silent, and judges its servers.
+    /// Lets a cluster without faults rest for longer than any connection may be silent, and judges
+    /// its servers.
     fn audit_rest(&self) -> Option<Box<Violation>> {
-        // Not the server's count of clients: a removed member connects as one, when it looks for a leader.
+        // Not the server's count of clients: a removed member connects as one, when it looks for a
+        // leader.
         let look = |(at, host): (usize, &Host<M>)| {
             let server = lock(&host.server);
-            server.as_ref().map(|server| (server.stats().connections + self.shared.dials().count(at), server.live_tasks()))
+            server.as_ref().map(|server| {
+                (server.stats().connections + self.shared.dials().count(at), server.live_tasks())
+            })
         };
-        let timeout_ns = self.hosts.iter().map(|host| host.config.raft.timing.election_timeout_max_ns).max().unwrap_or(0);
+        let timeout_ns = self
+            .hosts
+            .iter()
+            .map(|host| host.config.raft.timing.election_timeout_max_ns)
+            .max()
+            .unwrap_or(0);
         // Nodes that have just restarted are still being dialled.
         self.wait(timeout_ns.saturating_mul(3).saturating_add(gateway::REDIAL_MAX_NS));
         let before: Vec<_> = self.hosts.iter().enumerate().map(look).collect();
@@ -322,7 +373,8 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
 }
 
 fn config(base: &LinkWeather) -> madsim::Config {
-    let latency = Duration::from_nanos(base.latency_min_ns)..Duration::from_nanos(base.latency_max_ns.saturating_add(1));
+    let latency = Duration::from_nanos(base.latency_min_ns)
+        ..Duration::from_nanos(base.latency_max_ns.saturating_add(1));
     let mut config = madsim::Config::default();
     config.net.send_latency = latency;
     config
@@ -471,7 +523,13 @@ impl<M: StateMachine + Send + 'static> Arena<Node<M>> for Madsim<M> {
         self.resume_host(node, observer)
     }
 
-    fn set_cut(&mut self, from: NodeId, to: NodeId, cut: bool, observer: &mut impl Observer<Node<M>>) -> bool {
+    fn set_cut(
+        &mut self,
+        from: NodeId,
+        to: NodeId,
+        cut: bool,
+        observer: &mut impl Observer<Node<M>>,
+    ) -> bool {
         self.cut_link(from, to, cut, observer)
     }
 
@@ -489,17 +547,37 @@ impl<M: StateMachine + Send + 'static> Arena<Node<M>> for Madsim<M> {
         self.change_link(from, to, weather, observer)
     }
 
-    fn set_link_faults(&mut self, from: NodeId, to: NodeId, faults: LinkFaults, observer: &mut impl Observer<Node<M>>) -> bool {
+    fn set_link_faults(
+        &mut self,
+        from: NodeId,
+        to: NodeId,
+        faults: LinkFaults,
+        observer: &mut impl Observer<Node<M>>,
+    ) -> bool {
         self.change_link_faults(from, to, &faults, observer)
     }
 
-    fn set_client_weather(&mut self, client: ClientId, weather: LinkWeather, observer: &mut impl Observer<Node<M>>) -> bool {
+    fn set_client_weather(
+        &mut self,
+        client: ClientId,
+        weather: LinkWeather,
+        observer: &mut impl Observer<Node<M>>,
+    ) -> bool {
         self.read_journal(observer);
-        self.trace.emit_slowly(self.shared.now_ns(), observer, WorldEvent::ClientWeatherSet { client, weather });
+        self.trace.emit_slowly(
+            self.shared.now_ns(),
+            observer,
+            WorldEvent::ClientWeatherSet { client, weather },
+        );
         true
     }
 
-    fn set_disk_weather(&mut self, node: NodeId, weather: DiskWeather, observer: &mut impl Observer<Node<M>>) -> bool {
+    fn set_disk_weather(
+        &mut self,
+        node: NodeId,
+        weather: DiskWeather,
+        observer: &mut impl Observer<Node<M>>,
+    ) -> bool {
         self.change_disk(node, weather, observer)
     }
 
@@ -519,7 +597,10 @@ impl<M: StateMachine + Send + 'static> Arena<Node<M>> for Madsim<M> {
     }
 
     fn put_folder(&mut self, node: NodeId, folder: Disk) -> bool {
-        let Some(at) = self.position(node).filter(|at| self.hosts[*at].status == Status::Down) else { return false };
+        let Some(at) = self.position(node).filter(|at| self.hosts[*at].status == Status::Down)
+        else {
+            return false;
+        };
         self.shared.machine(at).device.put_folder(folder);
         true
     }
@@ -529,15 +610,30 @@ impl<M: StateMachine + Send + 'static> Arena<Node<M>> for Madsim<M> {
         Some(look(self.shared.machine(at).device.disk()))
     }
 
-    fn set_clock_rate(&mut self, node: NodeId, rate_ppm: u32, observer: &mut impl Observer<Node<M>>) -> bool {
+    fn set_clock_rate(
+        &mut self,
+        node: NodeId,
+        rate_ppm: u32,
+        observer: &mut impl Observer<Node<M>>,
+    ) -> bool {
         self.change_clock_rate(node, rate_ppm, observer)
     }
 
-    fn shift_clock(&mut self, node: NodeId, by_ns: u64, observer: &mut impl Observer<Node<M>>) -> bool {
+    fn shift_clock(
+        &mut self,
+        node: NodeId,
+        by_ns: u64,
+        observer: &mut impl Observer<Node<M>>,
+    ) -> bool {
         self.jump_clock(node, by_ns, observer)
     }
 
-    fn set_clock_offset(&mut self, node: NodeId, offset_ns: u64, observer: &mut impl Observer<Node<M>>) -> bool {
+    fn set_clock_offset(
+        &mut self,
+        node: NodeId,
+        offset_ns: u64,
+        observer: &mut impl Observer<Node<M>>,
+    ) -> bool {
         self.change_clock_offset(node, offset_ns, observer)
     }
 

@@ -25,7 +25,8 @@ use crate::clock::{Clock, RATE_PPM_TRUE};
 use crate::disk::device::Device;
 use crate::entropy::v1::{between, chance_ppm};
 
-/// A machine's clock. It has no lock, because it is read several times per message and a run has one thread.
+/// A machine's clock. It has no lock, because it is read several times per message and a run has
+/// one thread.
 struct SharedClock {
     world_ns: AtomicU64,
     local_ns: AtomicU64,
@@ -34,7 +35,11 @@ struct SharedClock {
 
 impl SharedClock {
     fn new() -> Self {
-        Self { world_ns: AtomicU64::new(0), local_ns: AtomicU64::new(0), rate_ppm: AtomicU32::new(RATE_PPM_TRUE) }
+        Self {
+            world_ns: AtomicU64::new(0),
+            local_ns: AtomicU64::new(0),
+            rate_ppm: AtomicU32::new(RATE_PPM_TRUE),
+        }
     }
 
     fn load(&self) -> Clock {
@@ -77,7 +82,8 @@ pub(super) struct Machine {
     pub(super) has_flaky_sockets: bool,
     /// True if its new streams take the handshake, and then stay full.
     pub(super) has_deaf_peers: bool,
-    /// The name by which it has first dialled each machine. Other addresses follow if that dial fails.
+    /// The name by which it has first dialled each machine. Other addresses follow if that dial
+    /// fails.
     pub(super) dialled: BTreeMap<usize, String>,
 }
 
@@ -104,7 +110,11 @@ impl Machine {
 
     /// The part of the machine that works for the node now, if any.
     pub(super) fn busy(&self) -> Option<&'static str> {
-        if self.applies { Some("state machine") } else { self.pending_ops.has_begun().then_some("disk") }
+        if self.applies {
+            Some("state machine")
+        } else {
+            self.pending_ops.has_begun().then_some("disk")
+        }
     }
 }
 
@@ -165,7 +175,8 @@ impl Shared {
         u64::try_from(self.time.elapsed().as_nanos()).unwrap_or(u64::MAX)
     }
 
-    /// Sleeps until a world time. Meant for sleeps that are independent of the machines' clocks and are not dropped early.
+    /// Sleeps until a world time. Meant for sleeps that are independent of the machines' clocks and
+    /// are not dropped early.
     pub(super) fn sleep_until(&self, at_ns: u64) -> Sleep {
         self.time.sleep(Duration::from_nanos(at_ns.saturating_sub(self.now_ns())))
     }
@@ -284,11 +295,19 @@ impl Shared {
 /// Links.
 impl Shared {
     /// The extra latency of a message from one machine to another, beyond madsim's own latency.
-    pub(super) fn extra_latency_ns(&self, from: usize, to: usize, bits: impl FnOnce() -> u64) -> u64 {
+    pub(super) fn extra_latency_ns(
+        &self,
+        from: usize,
+        to: usize,
+        bits: impl FnOnce() -> u64,
+    ) -> u64 {
         if !self.has_extra.load(Relaxed) {
             return 0;
         }
-        lock(&self.links).extra.get(&(from, to)).map_or(0, |(low_ns, high_ns)| between(bits(), *low_ns, *high_ns))
+        lock(&self.links)
+            .extra
+            .get(&(from, to))
+            .map_or(0, |(low_ns, high_ns)| between(bits(), *low_ns, *high_ns))
     }
 
     /// Sets the extra latency of a link. Zeros remove it.
@@ -304,13 +323,18 @@ impl Shared {
 
     /// True if a piece of bytes from one machine to another is changed on the way.
     pub(super) fn garbles(&self, from: usize, to: usize, bits: impl FnOnce() -> u64) -> bool {
-        self.has_garble.load(Relaxed) && lock(&self.links).garble_ppm.get(&(from, to)).is_some_and(|ppm| chance_ppm(bits(), *ppm))
+        self.has_garble.load(Relaxed)
+            && lock(&self.links)
+                .garble_ppm
+                .get(&(from, to))
+                .is_some_and(|ppm| chance_ppm(bits(), *ppm))
     }
 
     /// Sets how many pieces of bytes a link changes, per million. False if that stays the same.
     pub(super) fn set_garble(&self, from: usize, to: usize, ppm: u32) -> bool {
         let rates = &mut lock(&self.links).garble_ppm;
-        let before = if ppm == 0 { rates.remove(&(from, to)) } else { rates.insert((from, to), ppm) };
+        let before =
+            if ppm == 0 { rates.remove(&(from, to)) } else { rates.insert((from, to), ppm) };
         self.has_garble.store(!rates.is_empty(), Relaxed);
         before.unwrap_or(0) != ppm
     }
@@ -325,7 +349,11 @@ impl Shared {
     /// The longest time for which a machine has read nothing from one of its open connections.
     pub(super) fn longest_silence_ns(&self, machine: usize) -> u64 {
         let (links, now) = (lock(&self.links), self.local_now(machine));
-        let ends = links.ends.range((machine, 0)..=(machine, usize::MAX)).flat_map(|(_, ends)| ends).filter_map(Weak::upgrade);
+        let ends = links
+            .ends
+            .range((machine, 0)..=(machine, usize::MAX))
+            .flat_map(|(_, ends)| ends)
+            .filter_map(Weak::upgrade);
         ends.map(|end| end.silent_ns(now)).max().unwrap_or(0)
     }
 
@@ -334,7 +362,8 @@ impl Shared {
         let mut links = lock(&self.links);
         let mut ends = 0;
         for pair in [(one, other), (other, one)] {
-            for end in links.ends.remove(&pair).unwrap_or_default().iter().filter_map(Weak::upgrade) {
+            for end in links.ends.remove(&pair).unwrap_or_default().iter().filter_map(Weak::upgrade)
+            {
                 end.reset();
                 ends += 1;
             }

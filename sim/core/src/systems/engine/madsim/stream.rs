@@ -1,8 +1,9 @@
-//! A TCP connection of madsim with realistic faults: resets, short reads and writes, and extra latency.
+//! A TCP connection of madsim with realistic faults: resets, short reads and writes, and extra
+//! latency.
 //!
-//! Madsim's streams deliver each flush in one piece, break only when a process ends, and have one latency for all links.
-//! Real streams split frames anywhere, are reset, and differ in latency. Rarely they change bytes. This type draws such
-//! behaviour.
+//! Madsim's streams deliver each flush in one piece, break only when a process ends, and have one
+//! latency for all links. Real streams split frames anywhere, are reset, and differ in latency.
+//! Rarely they change bytes. This type draws such behaviour.
 //!
 //! Not here: cuts and the latency of all links, which madsim simulates.
 
@@ -27,7 +28,8 @@ const SHORT_READ_PPM: u32 = 150_000;
 /// The longest of these parts.
 const SHORT_READ_BYTES_MAX: u64 = 64;
 
-/// Writes per million that find room for only a part of their bytes, on a machine that has such writes.
+/// Writes per million that find room for only a part of their bytes, on a machine that has such
+/// writes.
 const SHORT_WRITE_PPM: u32 = 20_000;
 
 /// The longest time until there is room again.
@@ -59,7 +61,11 @@ pub(super) struct End {
 
 impl End {
     fn new(now: LocalTime) -> Self {
-        Self { is_reset: AtomicBool::new(false), reader: Mutex::default(), heard_ns: AtomicU64::new(now.0) }
+        Self {
+            is_reset: AtomicBool::new(false),
+            reader: Mutex::default(),
+            heard_ns: AtomicU64::new(now.0),
+        }
     }
 
     /// The time since the last bytes were read.
@@ -76,7 +82,11 @@ impl End {
     }
 
     fn check(&self) -> io::Result<()> {
-        if self.is_reset.load(Relaxed) { Err(io::ErrorKind::ConnectionReset.into()) } else { Ok(()) }
+        if self.is_reset.load(Relaxed) {
+            Err(io::ErrorKind::ConnectionReset.into())
+        } else {
+            Ok(())
+        }
     }
 
     fn watch(&self, reader: &Waker) {
@@ -112,7 +122,13 @@ pub(super) struct Stream {
 }
 
 impl Stream {
-    pub(super) fn new(inner: TcpStream, shared: Arc<Shared>, here: usize, there: usize, key: u64) -> Self {
+    pub(super) fn new(
+        inner: TcpStream,
+        shared: Arc<Shared>,
+        here: usize,
+        there: usize,
+        key: u64,
+    ) -> Self {
         let end = Arc::new(End::new(shared.local_now(here)));
         shared.add_end(here, there, &end);
         let writes = shared.machine(here).has_flaky_sockets.then_some(0);
@@ -157,7 +173,8 @@ impl Stream {
     /// Draws the maximum length of a read. A few reads return only some of the available bytes.
     fn draw_len_max(&self) -> usize {
         if chance_ppm(self.draw(Field::Short), SHORT_READ_PPM) {
-            usize::try_from(between(self.draw(Field::ShortLen), 1, SHORT_READ_BYTES_MAX)).unwrap_or(usize::MAX)
+            usize::try_from(between(self.draw(Field::ShortLen), 1, SHORT_READ_BYTES_MAX))
+                .unwrap_or(usize::MAX)
         } else {
             usize::MAX
         }
@@ -171,13 +188,19 @@ impl Stream {
         if !chance_ppm(draw(0), SHORT_WRITE_PPM) {
             return len;
         }
-        self.full = Some(self.shared.sleep_until(self.shared.now_ns() + between(draw(1), 1, FULL_NS_MAX)));
+        self.full =
+            Some(self.shared.sleep_until(self.shared.now_ns() + between(draw(1), 1, FULL_NS_MAX)));
         usize::try_from(between(draw(2), 1, len as u64 - 1)).unwrap_or(len)
     }
 
-    fn poll_read_now(&mut self, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+    fn poll_read_now(
+        &mut self,
+        cx: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
         let len_max = self.len_max.min(buffer.remaining());
-        let extra_ns = self.shared.extra_latency_ns(self.there, self.here, || self.draw(Field::Latency));
+        let extra_ns =
+            self.shared.extra_latency_ns(self.there, self.here, || self.draw(Field::Latency));
         if self.rest.is_empty() && extra_ns == 0 {
             if len_max == buffer.remaining() {
                 return Pin::new(&mut self.inner).poll_read(cx, buffer);
@@ -201,9 +224,11 @@ impl Stream {
         Poll::Ready(Ok(()))
     }
 
-    /// Changes a bit of what the other side wrote at once, if the link does so now. It may be part of a frame's length.
+    /// Changes a bit of what the other side wrote at once, if the link does so now. It may be part
+    /// of a frame's length.
     fn garble(&self, buffer: &mut ReadBuf<'_>, new: usize) {
-        let is_end = new > 0 && new < self.len_max && buffer.remaining() > 0 && self.rest.is_empty();
+        let is_end =
+            new > 0 && new < self.len_max && buffer.remaining() > 0 && self.rest.is_empty();
         if is_end && self.shared.garbles(self.there, self.here, || self.draw(Field::Garbled)) {
             let bit = self.draw(Field::GarbledBit);
             let place = usize::try_from(bit / 8 % new as u64).unwrap_or(0);
@@ -216,7 +241,11 @@ impl Stream {
 }
 
 impl AsyncRead for Stream {
-    fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
         let this = &mut *self;
         this.end.check()?;
         let before = buffer.filled().len();
@@ -240,7 +269,11 @@ impl AsyncRead for Stream {
 }
 
 impl AsyncWrite for Stream {
-    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
         self.end.check()?;
         match &mut self.room {
             Some(0) => return Poll::Pending,

@@ -1,4 +1,5 @@
-//! Records the inputs and effects of a node in the journal, and judges the driver's times and reasons to close a connection.
+//! Records the inputs and effects of a node in the journal, and judges the driver's times and
+//! reasons to close a connection.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -24,7 +25,8 @@ pub(super) struct Scribe<M: StateMachine> {
     node: NodeId,
     /// The position of its machine.
     machine: usize,
-    /// The time of the last input, if there was one. No time passes until all its effects are carried out.
+    /// The time of the last input, if there was one. No time passes until all its effects are
+    /// carried out.
     now_ns: Option<u64>,
     /// The time of the last message from each other member, on the node's clock.
     heard: BTreeMap<NodeId, LocalTime>,
@@ -35,8 +37,21 @@ pub(super) struct Scribe<M: StateMachine> {
 
 impl<M: StateMachine> Scribe<M> {
     /// Observes a node from its boot on.
-    pub(super) fn new(shared: Arc<Shared>, node: NodeId, machine: usize, persisted: Persisted<M>) -> Self {
-        Self { shared, node, machine, now_ns: None, heard: BTreeMap::new(), has_persisted: false, persisted }
+    pub(super) fn new(
+        shared: Arc<Shared>,
+        node: NodeId,
+        machine: usize,
+        persisted: Persisted<M>,
+    ) -> Self {
+        Self {
+            shared,
+            node,
+            machine,
+            now_ns: None,
+            heard: BTreeMap::new(),
+            has_persisted: false,
+            persisted,
+        }
     }
 
     fn write(&self, entry: Entry) {
@@ -53,12 +68,17 @@ impl<M: StateMachine + Send + 'static> Tap<M> for Scribe<M> {
         match input {
             Input::Message { from, message } => {
                 self.heard.insert(*from, now);
-                self.write(Entry::Delivered { from: *from, to: self.node, message: message.clone() });
+                self.write(Entry::Delivered {
+                    from: *from,
+                    to: self.node,
+                    message: message.clone(),
+                });
             }
             Input::Timer => self.write(Entry::TimerFired { node: self.node, local: now }),
             // Completions are recorded when the disk executes them.
             Input::DiskDone { op, result } => {
-                let verdict = self.shared.machine(self.machine).pending_ops.report(self.node, *op, result);
+                let verdict =
+                    self.shared.machine(self.machine).pending_ops.report(self.node, *op, result);
                 self.shared.judge(verdict);
             }
             #[cfg(test)]
@@ -73,7 +93,9 @@ impl<M: StateMachine + Send + 'static> Tap<M> for Scribe<M> {
     fn effect(&mut self, _now: LocalTime, effect: &Effect<Node<M>>) {
         let node = self.node;
         match effect {
-            Effect::Send { to, message } => self.write(Entry::Sent { from: node, to: *to, message: message.clone() }),
+            Effect::Send { to, message } => {
+                self.write(Entry::Sent { from: node, to: *to, message: message.clone() })
+            }
             Effect::Disk { op, what } => {
                 self.shared.machine(self.machine).pending_ops.ask(*op, what.clone());
                 self.write(Entry::DiskStarted { node, op: *op, what: what.clone() });

@@ -1,7 +1,8 @@
-//! Checks the guarantees of a stream transport: each message arrives at most once, unchanged, and in order within its lane.
+//! Checks the guarantees of a stream transport: each message arrives at most once, unchanged, and
+//! in order within its lane.
 //!
-//! A bulk message never overtakes a control message. Messages may be lost when a connection breaks or a queue is full. No other
-//! deviation is allowed.
+//! A bulk message never overtakes a control message. Messages may be lost when a connection breaks
+//! or a queue is full. No other deviation is allowed.
 //!
 //! Not here: the engine's reaction to a violation. The engine tolerates worse networks.
 
@@ -21,19 +22,29 @@ pub(super) struct Transport {
 impl Transport {
     /// Records a sent message; `number` is the number of its event.
     pub(super) fn sent(&mut self, number: u64, from: NodeId, to: NodeId, message: Message) {
-        self.in_flight.entry((from, to, is_bulk(&message))).or_default().push_back((number, message));
+        self.in_flight
+            .entry((from, to, is_bulk(&message)))
+            .or_default()
+            .push_back((number, message));
     }
 
     /// Records the arrival of a message. Returns the number of the event that sent it.
     ///
     /// # Errors
     /// If no message was sent that could have arrived.
-    pub(super) fn delivered(&mut self, from: NodeId, to: NodeId, message: &Message) -> Result<u64, Box<Violation>> {
+    pub(super) fn delivered(
+        &mut self,
+        from: NodeId,
+        to: NodeId,
+        message: &Message,
+    ) -> Result<u64, Box<Violation>> {
         let queue = self.in_flight.entry((from, to, is_bulk(message))).or_default();
         // Earlier messages that are still here are lost, because the lane is a queue.
         while let Some((number, sent)) = queue.pop_front() {
             if sent == *message {
-                if let Some(control) = self.in_flight.get_mut(&(from, to, false)).filter(|_| is_bulk(message)) {
+                if let Some(control) =
+                    self.in_flight.get_mut(&(from, to, false)).filter(|_| is_bulk(message))
+                {
                     while control.pop_front_if(|(earlier, _)| *earlier < number).is_some() {}
                 }
                 return Ok(number);
@@ -41,7 +52,8 @@ impl Transport {
         }
         let label = message.label();
         let found = format!(
-            "found `{}` of term {} up to index {} from node {from} at node {to}, expected only what was sent, once and in order, and ahead of later bulk messages",
+            "found `{}` of term {} up to index {} from node {from} at node {to}, expected only \
+             what was sent, once and in order, and ahead of later bulk messages",
             label.kind, label.term, label.last_index
         );
         Err(Violation::new(Property::Transport, found))
@@ -63,7 +75,10 @@ mod tests {
     const B: NodeId = NodeId(2);
 
     fn beat(commit: u64) -> Message {
-        Message { envelope: Envelope::default(), body: Body::Heartbeat { commit: LogIndex(commit) } }
+        Message {
+            envelope: Envelope::default(),
+            body: Body::Heartbeat { commit: LogIndex(commit) },
+        }
     }
 
     #[test]
@@ -80,7 +95,8 @@ mod tests {
 
     #[test]
     fn only_a_control_message_may_overtake_the_other_lane() {
-        let append = Message { envelope: Envelope::default(), body: Body::Forward { command: "c".into() } };
+        let append =
+            Message { envelope: Envelope::default(), body: Body::Forward { command: "c".into() } };
         assert!(is_bulk(&append));
         for (first, second, is_allowed) in [(&append, &beat(1), true), (&beat(1), &append, false)] {
             let mut transport = Transport::default();

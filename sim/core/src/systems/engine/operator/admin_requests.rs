@@ -1,8 +1,8 @@
 //! Gives the admin requests to nodes, and finds out from the answers which of them took effect.
 //!
-//! An answer does not name its order. A refusal comes at once, so it counts for the node's newest order of its kind. Any other
-//! answer counts for the oldest one. Not here: the content of changes ([`super::members`]), and whether an answer is right
-//! (`systems::engine::checks`).
+//! An answer does not name its order. A refusal comes at once, so it counts for the node's newest
+//! order of its kind. Any other answer counts for the oldest one. Not here: the content of changes
+//! ([`super::members`]), and whether an answer is right (`systems::engine::checks`).
 
 use squall_raft::core::handover::HandoverError;
 use squall_raft::membership::ChangeError;
@@ -27,19 +27,24 @@ struct OpenRequest {
     fault: u32,
     node: u64,
     request: Request,
-    /// True if the network may be the reason for a missing answer. Otherwise the node was working on the admin request.
+    /// True if the network may be the reason for a missing answer. Otherwise the node was working
+    /// on the admin request.
     may_be_lost: bool,
 }
 
 impl OpenRequests {
     /// Notes that a fault has ended a process, which explains its missing answers.
     pub(crate) fn crashed(&mut self, node: u64) {
-        self.0.iter_mut().filter(|order| order.node == node).for_each(|order| order.may_be_lost = false);
+        self.0
+            .iter_mut()
+            .filter(|order| order.node == node)
+            .for_each(|order| order.may_be_lost = false);
     }
 
     /// Removes the order of an answer. Returns its fault, and whether it took effect.
     fn answered(&mut self, node: u64, reply: &Reply) -> Option<(u32, bool)> {
-        let mut fitting = (0..self.0.len()).filter(|at| self.0[*at].node == node && answers(reply, &self.0[*at].request));
+        let mut fitting = (0..self.0.len())
+            .filter(|at| self.0[*at].node == node && answers(reply, &self.0[*at].request));
         let took_effect = !is_refusal(reply);
         let at = if took_effect { fitting.next() } else { fitting.next_back() }?;
         Some((self.0.remove(at).fault, took_effect))
@@ -49,19 +54,28 @@ impl OpenRequests {
 /// True if an admin request can have this answer.
 const fn answers(reply: &Reply, order: &Request) -> bool {
     match reply {
-        Reply::Campaigning | Reply::Refused(Refused::MayNotCampaign) => matches!(order, Request::Campaign),
-        Reply::SnapshotTaken { .. } | Reply::NothingNew { .. } | Reply::Refused(Refused::NoSnapshot) => {
+        Reply::Campaigning | Reply::Refused(Refused::MayNotCampaign) => {
+            matches!(order, Request::Campaign)
+        }
+        Reply::SnapshotTaken { .. }
+        | Reply::NothingNew { .. }
+        | Reply::Refused(Refused::NoSnapshot) => {
             matches!(order, Request::Snapshot)
         }
-        Reply::HandedOver { .. } | Reply::NotHandedOver(_) => matches!(order, Request::HandOver { .. }),
+        Reply::HandedOver { .. } | Reply::NotHandedOver(_) => {
+            matches!(order, Request::HandOver { .. })
+        }
         Reply::Changed { .. } | Reply::NotChanged(_) => matches!(order, Request::Change(_)),
         Reply::Refused(Refused::NotReady) => true,
-        Reply::Refused(_) | Reply::Unknown => matches!(order, Request::HandOver { .. } | Request::Change(_)),
+        Reply::Refused(_) | Reply::Unknown => {
+            matches!(order, Request::HandOver { .. } | Request::Change(_))
+        }
         _ => false,
     }
 }
 
-/// True if the node has done nothing for an admin request. One that it began and gave up has had an effect.
+/// True if the node has done nothing for an admin request. One that it began and gave up has had an
+/// effect.
 const fn is_refusal(reply: &Reply) -> bool {
     match reply {
         Reply::NotHandedOver(why) => !matches!(why, HandoverError::TooLate(_)),
@@ -72,12 +86,23 @@ const fn is_refusal(reply: &Reply) -> bool {
 
 impl<S: Subject> EngineHooks<S> {
     /// Sends an admin request to a node, or to each one that leads.
-    pub(crate) fn order(&mut self, cx: &mut Context<'_, S>, fault: u32, to: Option<u64>, order: &Order) {
+    pub(crate) fn order(
+        &mut self,
+        cx: &mut Context<'_, S>,
+        fault: u32,
+        to: Option<u64>,
+        order: &Order,
+    ) {
         for node in to.map_or_else(|| leaders(cx), |to| vec![NodeId(to)]) {
             let Some(request) = self.request_for(cx, node, order) else { continue };
             if cx.judge.sight.cluster.get(node.0).is_some_and(|view| view.up) {
                 let may_be_lost = cx.plan.network.loss_ppm > 0;
-                self.open_requests.0.push(OpenRequest { fault, node: node.0, request: request.clone(), may_be_lost });
+                self.open_requests.0.push(OpenRequest {
+                    fault,
+                    node: node.0,
+                    request: request.clone(),
+                    may_be_lost,
+                });
             }
             super::members::send(cx, node, request);
         }
@@ -90,11 +115,17 @@ impl<S: Subject> EngineHooks<S> {
             Order::Snapshot => Request::Snapshot,
             Order::HandOver(to) => {
                 // A long time limit must not keep clients waiting for longer than a short one.
-                let timeouts = if mix(cx.plan.seed, node.0, cx.now_ns(), 0, 0).is_multiple_of(2) { 1 } else { 10 };
+                let timeouts = if mix(cx.plan.seed, node.0, cx.now_ns(), 0, 0).is_multiple_of(2) {
+                    1
+                } else {
+                    10
+                };
                 let within_ns = cx.plan.engine.election_timeout.high.0.saturating_mul(timeouts);
                 Request::HandOver { to: Some(NodeId(*to)).filter(|to| *to != node), within_ns }
             }
-            Order::Members { nodes, key } => Request::Change(self.drawn_change(cx, node, nodes, *key)?),
+            Order::Members { nodes, key } => {
+                Request::Change(self.drawn_change(cx, node, nodes, *key)?)
+            }
             Order::Change { voters, learners, without } => {
                 Request::Change(self.certain_change(cx, node, voters, learners, without)?)
             }
@@ -102,14 +133,20 @@ impl<S: Subject> EngineHooks<S> {
     }
 
     /// Notes an answer that has reached the operators.
-    pub(crate) fn admin_request_answered(&mut self, cx: &mut Context<'_, S>, node: NodeId, reply: &Reply) {
+    pub(crate) fn admin_request_answered(
+        &mut self,
+        cx: &mut Context<'_, S>,
+        node: NodeId,
+        reply: &Reply,
+    ) {
         if let Some((fault, took_effect)) = self.open_requests.answered(node.0, reply) {
             cx.tried(fault, took_effect);
             cx.judge.sight.marks.hit_if(!took_effect, Mark::OrderRefused);
         }
     }
 
-    /// Counts the admin requests on which a node was still working when its process or the run ended.
+    /// Counts the admin requests on which a node was still working when its process or the run
+    /// ended.
     pub(crate) fn settle_admin_requests(&mut self, cx: &mut Context<'_, S>) {
         for order in self.open_requests.0.drain(..).filter(|order| !order.may_be_lost) {
             cx.tried(order.fault, true);

@@ -41,7 +41,8 @@ impl<S: Subject> EngineHooks<S> {
         all
     }
 
-    /// The members that a node knows. A node that is down will come back with those that it knew last.
+    /// The members that a node knows. A node that is down will come back with those that it knew
+    /// last.
     pub(crate) fn members_of(&self, cx: &Context<'_, S>, node: NodeId) -> Configuration {
         let known = || self.members.get(&node).cloned();
         present_members_of(cx, node).or_else(known).unwrap_or_else(|| first_members(cx.plan))
@@ -57,14 +58,24 @@ impl<S: Subject> EngineHooks<S> {
         }
     }
 
-    /// A change of the place of some nodes: each one gets a vote, only the log, or neither. Half of several nodes stay.
-    /// `None` if the operator sees that it would leave the quorum to damaged disks.
-    pub(super) fn drawn_change(&self, cx: &Context<'_, S>, leader: NodeId, nodes: &[u64], key: u64) -> Option<Change> {
-        let is_careless = cx.plan.engine.careless_operators && mix(key, leader.0, 5, 0, 0).is_multiple_of(CARELESS_ONE_IN);
-        Some(self.draw_change(cx, leader, nodes, key)).filter(|change| is_careless || !self.relies_on_damage(cx, leader, change))
+    /// A change of the place of some nodes: each one gets a vote, only the log, or neither. Half of
+    /// several nodes stay. `None` if the operator sees that it would leave the quorum to damaged
+    /// disks.
+    pub(super) fn drawn_change(
+        &self,
+        cx: &Context<'_, S>,
+        leader: NodeId,
+        nodes: &[u64],
+        key: u64,
+    ) -> Option<Change> {
+        let is_careless = cx.plan.engine.careless_operators
+            && mix(key, leader.0, 5, 0, 0).is_multiple_of(CARELESS_ONE_IN);
+        Some(self.draw_change(cx, leader, nodes, key))
+            .filter(|change| is_careless || !self.relies_on_damage(cx, leader, change))
     }
 
-    /// The change that gives nodes a certain place. `None` if a witness would join as a learner, for which it has no state machine.
+    /// The change that gives nodes a certain place. `None` if a witness would join as a learner,
+    /// for which it has no state machine.
     pub(super) fn certain_change(
         &self,
         cx: &Context<'_, S>,
@@ -74,25 +85,35 @@ impl<S: Subject> EngineHooks<S> {
         without: &[u64],
     ) -> Option<Change> {
         let mut change = Change::default();
-        (change.witnesses, change.voters) = voters.iter().copied().map(NodeId).partition(|node| is_witness(cx.plan, *node));
+        (change.witnesses, change.voters) =
+            voters.iter().copied().map(NodeId).partition(|node| is_witness(cx.plan, *node));
         change.learners.extend(learners.iter().copied().map(NodeId));
         change.gone.extend(without.iter().copied().map(NodeId));
-        let (members, mut witnesses) =
-            (self.members_of(cx, leader), change.learners.iter().filter(|node| is_witness(cx.plan, **node)));
+        let (members, mut witnesses) = (
+            self.members_of(cx, leader),
+            change.learners.iter().filter(|node| is_witness(cx.plan, **node)),
+        );
         if witnesses.clone().next().is_none() {
             return Some(change);
         }
-        // The leader refuses it while the witness is a member, so the admin request has that condition.
+        // The leader refuses it while the witness is a member, so the admin request has that
+        // condition.
         witnesses.all(|witness| members.contains(*witness)).then(|| change.clone().only_if(members))
     }
 
-    /// The number of admin requests that a healed node need not answer. A change waits for its voters, and those outside the healthy
-    /// quorum may never come.
+    /// The number of admin requests that a healed node need not answer. A change waits for its
+    /// voters, and those outside the healthy quorum may never come.
     pub(crate) fn orders_that_may_wait(&self, cx: &Context<'_, S>, node: NodeId) -> u64 {
         let waits = |process: &Node<S::Machine>| match process.core()?.role() {
-            Role::Leader(leader) => {
-                Some(leader.plan.as_ref()?.to.voters().iter().any(|voter| !cx.healing().quorum.contains(voter)))
-            }
+            Role::Leader(leader) => Some(
+                leader
+                    .plan
+                    .as_ref()?
+                    .to
+                    .voters()
+                    .iter()
+                    .any(|voter| !cx.healing().quorum.contains(voter)),
+            ),
             _ => None,
         };
         u64::from(cx.with_process(node, waits).flatten() == Some(true))
@@ -104,13 +125,17 @@ impl<S: Subject> EngineHooks<S> {
             let damaged = next.voters().iter().filter(|voter| cx.is_damaged(self, **voter)).count();
             damaged * 2 >= next.voters().len()
         };
-        cx.excuses(Excuse::LastIntactQuorum, change.apply_to(&self.members_of(cx, leader)).is_ok_and(has_no_quorum))
+        cx.excuses(
+            Excuse::LastIntactQuorum,
+            change.apply_to(&self.members_of(cx, leader)).is_ok_and(has_no_quorum),
+        )
     }
 
     fn draw_change(&self, cx: &Context<'_, S>, leader: NodeId, nodes: &[u64], key: u64) -> Change {
         let members = self.members_of(cx, leader);
         let mut change = Change::default();
-        let is_left_out = |node: &NodeId| nodes.len() > 1 && mix(key, node.0, 1, 0, 0).is_multiple_of(2);
+        let is_left_out =
+            |node: &NodeId| nodes.len() > 1 && mix(key, node.0, 1, 0, 0).is_multiple_of(2);
         for node in nodes.iter().copied().map(NodeId).filter(|node| !is_left_out(node)) {
             let (votes, joined) = (members.is_voter(node), members.contains(node));
             match mix(key, node.0, 0, leader.0, 0) % 4 {
@@ -134,12 +159,20 @@ impl<S: Subject> EngineHooks<S> {
     }
 
     /// Gives a change a condition that may be outdated, or a mistake that the leader must refuse.
-    fn spoil(&self, cx: &Context<'_, S>, change: Change, leader: NodeId, node: NodeId, draw: u64) -> Change {
+    fn spoil(
+        &self,
+        cx: &Context<'_, S>,
+        change: Change,
+        leader: NodeId,
+        node: NodeId,
+        draw: u64,
+    ) -> Change {
         match draw % 16 {
             0 => change.learner(node).without(node),
             1 => change.at(node, "no port"),
             2 => change.renewed(leader),
-            // A member stays of its kind. The admin request would be valid after a removal of the witness, so it has a condition.
+            // A member stays of its kind. The admin request would be valid after a removal of the
+            // witness, so it has a condition.
             3 if is_witness(cx.plan, node) && self.members_of(cx, leader).contains(node) => {
                 change.learner(node).only_if(self.members_of(cx, leader))
             }
@@ -152,7 +185,8 @@ impl<S: Subject> EngineHooks<S> {
 /// Sends an admin request, and notes the nodes whose place it names.
 pub(super) fn send<S: Subject>(cx: &mut Context<'_, S>, to: NodeId, request: Request) {
     if let Request::Change(change) = &request {
-        let named = [&change.voters, &change.witnesses, &change.learners, &change.gone, &change.renewed];
+        let named =
+            [&change.voters, &change.witnesses, &change.learners, &change.gone, &change.renewed];
         cx.judge.sight.changed_members.extend(named.into_iter().flatten().map(|node| node.0));
     }
     cx.request(to, request);
@@ -162,7 +196,8 @@ fn first_members(plan: &Plan) -> Configuration {
     settings::members(plan).expect("a cluster has nodes")
 }
 
-/// True if operators let a node join without a state machine only. It keeps its disk when it leaves, so it never has the state.
+/// True if operators let a node join without a state machine only. It keeps its disk when it
+/// leaves, so it never has the state.
 pub(crate) fn is_witness(plan: &Plan, node: NodeId) -> bool {
     node.0 > settings::replicas(plan)
 }
@@ -196,7 +231,9 @@ pub(crate) fn snapshot_header(bytes: &[u8]) -> Option<SnapshotHeader> {
 /// The nodes that lead. Two may do so at once, and each has its own operator.
 pub(crate) fn leaders<S: Subject>(cx: &Context<'_, S>) -> Vec<NodeId> {
     let leads = |node: &NodeId| {
-        let of = |process: &Node<S::Machine>| process.core().is_some_and(|core| matches!(core.role(), Role::Leader(_)));
+        let of = |process: &Node<S::Machine>| {
+            process.core().is_some_and(|core| matches!(core.role(), Role::Leader(_)))
+        };
         cx.with_process(*node, of).unwrap_or(false)
     };
     cx.node_ids().filter(leads).collect()

@@ -1,4 +1,5 @@
-//! The faults that only our engine can meet: the admin requests, their operator errors, renewed members, and rot in a chosen place.
+//! The faults that only our engine can meet: the admin requests, their operator errors, renewed
+//! members, and rot in a chosen place.
 //!
 //! Not here: the times and targets of these faults ([`crate::run::faults`]).
 
@@ -28,7 +29,9 @@ impl<S: Subject> EngineHooks<S> {
             SystemAction::Renew(node) => self.lose(cx, node),
             SystemAction::Rot(rot) => rot::inflict(self, cx, rot),
             // Bare nodes claim none of these capabilities.
-            SystemAction::Deployment { .. } | SystemAction::Wipe { .. } | SystemAction::WallClockJump { .. } => {}
+            SystemAction::Deployment { .. }
+            | SystemAction::Wipe { .. }
+            | SystemAction::WallClockJump { .. } => {}
         }
     }
 }

@@ -1,8 +1,11 @@
-//! Members that have lost their disk: their operator lets them begin a new incarnation, and starts them with a new disk.
+//! Members that have lost their disk: their operator lets them begin a new incarnation, and starts
+//! them with a new disk.
 //!
-//! Until such a member votes again, the cluster has one copy of the log less. So its disk counts as damaged for that time: the
-//! atlas forbids further losses that no cluster survives, and no progress is demanded of the member.
-//! Not here: the change itself, which is the engine's work; disks that stay lost (`run::context::health`).
+//! Until such a member votes again, the cluster has one copy of the log less. So its disk counts as
+//! damaged for that time: the atlas forbids further losses that no cluster survives, and no
+//! progress is demanded of the member.
+//! Not here: the change itself, which is the engine's work; disks that stay lost
+//! (`run::context::health`).
 
 use squall_raft::membership::{Change, Configuration};
 use squall_raft::node::Node;
@@ -33,11 +36,16 @@ impl<S: Subject> EngineHooks<S> {
     /// Notes that a node has lost its disk, unless the atlas has forbidden it.
     pub(crate) fn lose(&mut self, cx: &Context<'_, S>, node: u64) {
         if cx.with_disk(NodeId(node), Disk::is_wiped).unwrap_or(false) {
-            // No message may reach it that was meant for what it was, so every configuration counts, committed or not.
-            // One that has removed the node may still be truncated, and does not tell which incarnation the node had.
+            // No message may reach it that was meant for what it was, so every configuration
+            // counts, committed or not. One that has removed the node may still be truncated, and
+            // does not tell which incarnation the node had.
             let id = NodeId(node);
             let at_most = |members: &Configuration| {
-                if members.contains(id) { members.incarnation(id) } else { members.latest_incarnation() }
+                if members.contains(id) {
+                    members.incarnation(id)
+                } else {
+                    members.latest_incarnation()
+                }
             };
             let last = self.configurations(cx).iter().map(at_most).max().unwrap_or_default();
             self.lost.insert(node, Renewal::Lost(last));
@@ -51,7 +59,10 @@ impl<S: Subject> EngineHooks<S> {
 
     /// Lets the operator look after a node that has lost its disk.
     pub(crate) fn renew(&mut self, cx: &mut Context<'_, S>, node: u64) {
-        let Some(renewal) = self.lost.get(&node).copied().filter(|_| cx.is_in_safety_phase()) else { return };
+        let Some(renewal) = self.lost.get(&node).copied().filter(|_| cx.is_in_safety_phase())
+        else {
+            return;
+        };
         let id = NodeId(node);
         let leaders = leaders(cx);
         let members = leaders.iter().find_map(|leader| committed_members(cx, *leader));
@@ -61,24 +72,37 @@ impl<S: Subject> EngineHooks<S> {
                 Some(present) => self.start_anew(cx, id, present),
                 None => {
                     // A new disk often comes with a new machine.
-                    let change =
-                        with_new_address(cx.plan, Change::default().renewed(id), id, mix(cx.plan.seed, node, cx.now_ns(), 0, 0));
-                    // A late copy of the admin request must not renew the member again, because its new folder would halt.
-                    let orders = members.iter().flat_map(|members| leaders.iter().map(move |leader| (*leader, members)));
+                    let change = with_new_address(
+                        cx.plan,
+                        Change::default().renewed(id),
+                        id,
+                        mix(cx.plan.seed, node, cx.now_ns(), 0, 0),
+                    );
+                    // A late copy of the admin request must not renew the member again, because its
+                    // new folder would halt.
+                    let orders = members
+                        .iter()
+                        .flat_map(|members| leaders.iter().map(move |leader| (*leader, members)));
                     for (leader, members) in orders {
                         let request = Request::Change(change.clone().only_if(members.clone()));
                         send(cx, leader, request);
                     }
                 }
             },
-            Renewal::Back(now) if present == Some(now) && members.is_some_and(|members| members.is_voter(id)) => {
+            Renewal::Back(now)
+                if present == Some(now) && members.is_some_and(|members| members.is_voter(id)) =>
+            {
                 self.lost.remove(&node);
                 cx.judge.sight.marks.hit(Mark::MemberRenewed);
                 return;
             }
             Renewal::Back(_) => {}
         }
-        cx.wake(cx.now_ns() + LOOK_EVERY_NS, RENEWAL_ALARM, u32::try_from(node).unwrap_or(u32::MAX));
+        cx.wake(
+            cx.now_ns() + LOOK_EVERY_NS,
+            RENEWAL_ALARM,
+            u32::try_from(node).unwrap_or(u32::MAX),
+        );
     }
 
     fn start_anew(&mut self, cx: &mut Context<'_, S>, node: NodeId, incarnation: Incarnation) {

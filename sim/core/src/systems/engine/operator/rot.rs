@@ -1,6 +1,7 @@
 //! The bytes that rot if a fault chooses a segment or an entry of a log.
 //!
-//! The log is read as it is on the disk, with the walk that people inspect logs with. Not here: the flips ([`crate::disk`]).
+//! The log is read as it is on the disk, with the walk that people inspect logs with. Not here: the
+//! flips ([`crate::disk`]).
 
 use std::ops::Range;
 
@@ -19,12 +20,14 @@ use crate::system::{Rot, System};
 pub fn inflict<S: System>(hooks: &mut S::Hooks, cx: &mut Context<'_, S>, rot: Rot) {
     let Rot { node, fault, key, bits, place, outside_atlas } = rot;
     if let Some((segment, bytes)) = cx.with_disk(NodeId(node), |disk| find(disk, place)).flatten() {
-        let what = DiskFault::RotIn { key, bits, segment, bytes: (bytes.start, bytes.end), outside_atlas };
+        let what =
+            DiskFault::RotIn { key, bits, segment, bytes: (bytes.start, bytes.end), outside_atlas };
         cx.inflict(hooks, NodeId(node), fault, what, outside_atlas);
     }
 }
 
-/// Finds the place on a disk: a segment, and the bytes in it. `None` if the log there has no such place.
+/// Finds the place on a disk: a segment, and the bytes in it. `None` if the log there has no such
+/// place.
 #[must_use]
 pub fn find(disk: &Disk, place: RotPlace) -> Option<(SegmentId, Range<u64>)> {
     let segments = segments(disk);
@@ -43,32 +46,43 @@ pub fn find(disk: &Disk, place: RotPlace) -> Option<(SegmentId, Range<u64>)> {
     }
 }
 
-/// Returns whether all damage of a disk is in the payloads of entries. The atlas has then left their copies on other disks.
+/// Returns whether all damage of a disk is in the payloads of entries. The atlas has then left
+/// their copies on other disks.
 pub fn has_only_damaged_payloads<S: System>(cx: &Context<'_, S>, node: NodeId) -> bool {
     let payloads = |name: &FileName, content: &Content| {
         let mut places = Vec::new();
         if SegmentId::parse(name).is_some() {
             each_frame(content, |frame| {
-                let entries = (0..frame.records.len()).filter(|number| matches!(frame.records[*number], Record::Entry(_)));
+                let entries = (0..frame.records.len())
+                    .filter(|number| matches!(frame.records[*number], Record::Entry(_)));
                 places.extend(entries.filter_map(|number| frame.payload_place(number)));
             });
         }
         places
     };
     let is_inside_atlas = cx.plan.faults.iter().all(|fault| !fault.outside_atlas);
-    is_inside_atlas && cx.with_disk(node, |disk| !disk.is_intact() && disk.is_damaged_only_in(payloads)) == Some(true)
+    is_inside_atlas
+        && cx.with_disk(node, |disk| !disk.is_intact() && disk.is_damaged_only_in(payloads))
+            == Some(true)
 }
 
 /// The promised segments of a disk, the oldest one first.
 pub(super) fn segments(disk: &Disk) -> Vec<(SegmentId, &Content)> {
-    let segments = disk.promised_files().filter_map(|(name, content)| Some((SegmentId::parse(name)?, content)));
+    let segments = disk
+        .promised_files()
+        .filter_map(|(name, content)| Some((SegmentId::parse(name)?, content)));
     let mut segments: Vec<(SegmentId, &Content)> = segments.collect();
     segments.sort_by_key(|(segment, _)| segment.unique);
     segments
 }
 
 /// Follows one entry through a frame. A truncation removes it, and it may be appended anew.
-fn note(frame: &Frame, segment: SegmentId, index: LogIndex, found: &mut Option<(SegmentId, Range<u64>)>) {
+fn note(
+    frame: &Frame,
+    segment: SegmentId,
+    index: LogIndex,
+    found: &mut Option<(SegmentId, Range<u64>)>,
+) {
     for (number, record) in frame.records.iter().enumerate() {
         match record {
             Record::Entry(entry) if entry.id.index == index => {
@@ -121,11 +135,19 @@ mod tests {
     fn disk() -> (Disk, Vec<u8>) {
         let header = FileHeader::first(Identity::default(), SEGMENT);
         let (mut at, mut bytes) = (Cursor::first(&header), header.encode().to_vec());
-        for items in [vec![append(1, b'a'), append(2, b'b')], vec![Persist::Truncate { last: LogIndex(1) }, append(2, b'c')]] {
-            bytes.extend_from_slice(&FrameWriter::default().encode(&mut at, IoId::default(), items.iter()));
+        for items in [
+            vec![append(1, b'a'), append(2, b'b')],
+            vec![Persist::Truncate { last: LogIndex(1) }, append(2, b'c')],
+        ] {
+            bytes.extend_from_slice(&FrameWriter::default().encode(
+                &mut at,
+                IoId::default(),
+                items.iter(),
+            ));
         }
         let (file, mut disk) = (SEGMENT.file_name(), Disk::default());
-        let write = DiskOp::WriteSync { file: file.clone(), offset: 0, bytes: bytes.clone().into() };
+        let write =
+            DiskOp::WriteSync { file: file.clone(), offset: 0, bytes: bytes.clone().into() };
         for (what, ordinal) in [DiskOp::Create { file }, write, DiskOp::SyncDir].iter().zip(0..) {
             disk.execute(what, Stamp { boot: 1, ordinal }).expect("a working disk");
         }

@@ -1,4 +1,5 @@
-//! The last batch of the log on a disk, which a drive without protection against power losses may lose.
+//! The last batch of the log on a disk, which a drive without protection against power losses may
+//! lose.
 //!
 //! Not here: whether a cluster promises to survive that ([`super::operator_errors`]).
 
@@ -18,29 +19,38 @@ pub struct Tail {
     is_newest: bool,
     /// The last entry that the log has purged.
     purged: LogIndex,
-    /// The number of the last batch that a start has saved beside the log. That start may have torn the log's own copy.
+    /// The number of the last batch that a start has saved beside the log. That start may have torn
+    /// the log's own copy.
     saved: u64,
 }
 
 impl Tail {
     /// Finds it in the newest segment that has a batch.
     pub fn of(disk: &Disk) -> Option<Self> {
-        segments(disk).into_iter().rev().enumerate().find_map(|(later_segments, (segment, content))| {
-            let (mut last, mut purged) = (None, LogIndex(0));
-            each_found(content, |found| match found {
-                Found::Header(header) => purged = header.purged.index,
-                Found::Frame(frame) => {
-                    for record in &frame.records {
-                        if let Record::Purge { through } = record {
-                            purged = through.index;
+        segments(disk).into_iter().rev().enumerate().find_map(
+            |(later_segments, (segment, content))| {
+                let (mut last, mut purged) = (None, LogIndex(0));
+                each_found(content, |found| match found {
+                    Found::Header(header) => purged = header.purged.index,
+                    Found::Frame(frame) => {
+                        for record in &frame.records {
+                            if let Record::Purge { through } = record {
+                                purged = through.index;
+                            }
                         }
+                        last = Some(frame);
                     }
-                    last = Some(frame);
-                }
-                Found::NoHeader(_) | Found::Bytes(_) => {}
-            });
-            Some(Self { segment, frame: last?, is_newest: later_segments == 0, purged, saved: last_saved(disk) })
-        })
+                    Found::NoHeader(_) | Found::Bytes(_) => {}
+                });
+                Some(Self {
+                    segment,
+                    frame: last?,
+                    is_newest: later_segments == 0,
+                    purged,
+                    saved: last_saved(disk),
+                })
+            },
+        )
     }
 
     /// The number of batches that a start finds.
@@ -48,19 +58,25 @@ impl Tail {
         self.frame.header.sequence.max(self.saved)
     }
 
-    /// True if the log has written nothing after it. The header of a later segment would vouch for it.
+    /// True if the log has written nothing after it. The header of a later segment would vouch for
+    /// it.
     pub fn is_last_write(&self) -> bool {
-        let is_sealed = self.frame.records.iter().any(|record| matches!(record, Record::Sealed { .. }));
+        let is_sealed =
+            self.frame.records.iter().any(|record| matches!(record, Record::Sealed { .. }));
         self.is_newest && !is_sealed && self.saved <= self.frame.header.sequence
     }
 
-    /// Its last entry, unless it also has a term, a vote or a purge. A truncation of all entries frees segments as a purge does.
+    /// Its last entry, unless it also has a term, a vote or a purge. A truncation of all entries
+    /// frees segments as a purge does.
     pub fn last_of_plain_entries(&self) -> Option<LogId> {
         let last = |last: Option<LogId>, record: &Record| match record {
             Record::Entry(entry) => Some(Some(entry.id)),
             Record::Intact(run) => Some(run.iter().last().map(|(id, _)| id)),
             Record::Truncate { last: end } => (*end > self.purged).then_some(last),
-            Record::HardState(_) | Record::Damaged(_) | Record::Purge { .. } | Record::Sealed { .. } => None,
+            Record::HardState(_)
+            | Record::Damaged(_)
+            | Record::Purge { .. }
+            | Record::Sealed { .. } => None,
         };
         self.frame.records.iter().try_fold(None, last)?
     }
@@ -77,10 +93,13 @@ impl Tail {
     }
 }
 
-/// The highest number of a batch in a backup file, or 0. Such a file is an unfinished segment with data after its header.
+/// The highest number of a batch in a backup file, or 0. Such a file is an unfinished segment with
+/// data after its header.
 fn last_saved(disk: &Disk) -> u64 {
-    let saved =
-        disk.promised_files().filter(|(name, _)| SegmentId::parse_unfinished(name).is_some()).filter_map(|(_, content)| {
+    let saved = disk
+        .promised_files()
+        .filter(|(name, _)| SegmentId::parse_unfinished(name).is_some())
+        .filter_map(|(_, content)| {
             let (mut header, mut behind) = ([0; SECTOR_BYTES], [0]);
             content.read(0, &mut header);
             content.read(SECTOR_BYTES as u64, &mut behind);
@@ -89,8 +108,8 @@ fn last_saved(disk: &Disk) -> u64 {
     saved.map(|header| header.sequence).max().unwrap_or_default()
 }
 
-/// The promised entries on a disk, as far as its segments have them. They are read here and not taken from the judge, because
-/// a run must be the same without checks.
+/// The promised entries on a disk, as far as its segments have them. They are read here and not
+/// taken from the judge, because a run must be the same without checks.
 pub(crate) fn entries(disk: &Disk) -> Vec<LogId> {
     let mut log: Vec<LogId> = Vec::new();
     for (_, content) in segments(disk) {
@@ -100,8 +119,15 @@ pub(crate) fn entries(disk: &Disk) -> Vec<LogId> {
                     Record::Entry(entry) => log.push(entry.id),
                     Record::Intact(run) => log.extend(run.iter().map(|(id, _)| id)),
                     Record::Truncate { last } => log.retain(|id| id.index <= last),
-                    Record::Purge { through } if log.last().is_none_or(|last| last.index < through.index) => log.push(through),
-                    Record::HardState(_) | Record::Damaged(_) | Record::Purge { .. } | Record::Sealed { .. } => {}
+                    Record::Purge { through }
+                        if log.last().is_none_or(|last| last.index < through.index) =>
+                    {
+                        log.push(through)
+                    }
+                    Record::HardState(_)
+                    | Record::Damaged(_)
+                    | Record::Purge { .. }
+                    | Record::Sealed { .. } => {}
                 }
             }
         });

@@ -1,5 +1,5 @@
-//! A drill of operators' requests in an idle cluster. A run accepts an admin request that fails, so a leader that refuses all would
-//! pass.
+//! A drill of operators' requests in an idle cluster. A run accepts an admin request that fails, so
+//! a leader that refuses all would pass.
 //!
 //! | the copies meet | they must |
 //! | --- | --- |
@@ -25,14 +25,19 @@ impl<M: StateMachine> Copies<M> {
         let Some(members) = self.settled_members() else { return Ok(()) };
         let can_lead = |node: &NodeId| members.is_voter(*node) && !members.is_witness(*node);
         for node in self.nodes.keys().copied().collect::<Vec<_>>() {
-            self.expect(node, Request::Campaign, |reply| *reply == Reply::Refused(Refused::MayNotCampaign))?;
+            self.expect(node, Request::Campaign, |reply| {
+                *reply == Reply::Refused(Refused::MayNotCampaign)
+            })?;
             if node == self.leader || !can_lead(&node) {
-                self.expect(self.leader, self.handover(node), |reply| matches!(reply, Reply::NotHandedOver(_)))?;
+                self.expect(self.leader, self.handover(node), |reply| {
+                    matches!(reply, Reply::NotHandedOver(_))
+                })?;
             }
         }
         let Some(successor) = self.followers().into_iter().find(can_lead) else { return Ok(()) };
         self.pass_interval()?;
-        // A leadership transfer waits for the state machine, and that of a copy may wait for its time or for a read.
+        // A leadership transfer waits for the state machine, and that of a copy may wait for its
+        // time or for a read.
         if self.nodes[&successor].0.applied() < self.nodes[&self.leader].0.applied() {
             return Ok(());
         }
@@ -48,15 +53,19 @@ impl<M: StateMachine> Copies<M> {
         self.nodes[&node].0.core()
     }
 
-    /// The members, if nothing excuses an admin request that fails. A copy never ends a snapshot that the original has begun.
+    /// The members, if nothing excuses an admin request that fails. A copy never ends a snapshot
+    /// that the original has begun.
     fn settled_members(&self) -> Option<Configuration> {
         let core = self.core(self.leader).filter(|core| core.durable_log() == core.log().last())?;
-        let is_able = |node: &Node<M>| !node.knows_older_release() && node.snapshots_under_way().is_empty();
+        let is_able =
+            |node: &Node<M>| !node.knows_older_release() && node.snapshots_under_way().is_empty();
         let (members, me) = (core.membership(), self.leader);
-        let is_settled = matches!(core.role(), Role::Leader(leader) if leader.plan.is_none() && leader.handover.is_none())
-            && members.is_voter(me)
+        let is_settled = matches!(
+            core.role(), Role::Leader(leader) if leader.plan.is_none() && leader.handover.is_none()
+        ) && members.is_voter(me)
             && !members.is_witness(me);
-        (is_settled && self.is_in_step() && self.nodes.values().all(|(node, _)| is_able(node))).then(|| members.clone())
+        (is_settled && self.is_in_step() && self.nodes.values().all(|(node, _)| is_able(node)))
+            .then(|| members.clone())
     }
 
     const fn handover(&self, to: NodeId) -> Request {
@@ -64,29 +73,50 @@ impl<M: StateMachine> Copies<M> {
     }
 
     /// Demands an answer at once.
-    fn expect(&mut self, node: NodeId, order: Request, is_right: impl Fn(&Reply) -> bool) -> Result<(), String> {
+    fn expect(
+        &mut self,
+        node: NodeId,
+        order: Request,
+        is_right: impl Fn(&Reply) -> bool,
+    ) -> Result<(), String> {
         match self.ask(node, order.clone())?.replies {
             replies if replies.iter().any(is_right) => Ok(()),
-            replies => Err(format!("node {node} answers the admin request {order:?} with {replies:?}")),
+            replies => {
+                Err(format!("node {node} answers the admin request {order:?} with {replies:?}"))
+            }
         }
     }
 
     fn hand_over(&mut self, to: NodeId) -> Result<(), String> {
         self.expect(self.leader, self.handover(to), |reply| *reply == Reply::HandedOver { to })?;
         self.leader = to;
-        if self.is_in_step() { Ok(()) } else { Err(format!("node {to} does not lead all members at once after a handover")) }
+        if self.is_in_step() {
+            Ok(())
+        } else {
+            Err(format!("node {to} does not lead all members at once after a handover"))
+        }
     }
 
-    /// Returns whether the change fits the members. Its answer may wait for the state machine, so the leader's log tells its end.
+    /// Returns whether the change fits the members. Its answer may wait for the state machine, so
+    /// the leader's log tells its end.
     fn change(&mut self, change: Change) -> Result<bool, String> {
         let leader = self.leader;
-        let Some(Ok(expected)) = self.core(leader).map(|core| change.apply_to(core.membership())) else { return Ok(false) };
+        let Some(Ok(expected)) = self.core(leader).map(|core| change.apply_to(core.membership()))
+        else {
+            return Ok(false);
+        };
         let replies = self.ask(leader, Request::Change(change.clone()))?.replies;
-        let is_done = |core: &Core| *core.membership() == expected && core.present_members().0 <= core.commit_index();
-        if self.core(leader).is_some_and(is_done) && !replies.iter().any(|reply| matches!(reply, Reply::NotChanged(_))) {
+        let is_done = |core: &Core| {
+            *core.membership() == expected && core.present_members().0 <= core.commit_index()
+        };
+        if self.core(leader).is_some_and(is_done)
+            && !replies.iter().any(|reply| matches!(reply, Reply::NotChanged(_)))
+        {
             return Ok(true);
         }
-        Err(format!("node {leader} does not commit {change:?} at once; its answers are {replies:?}"))
+        Err(format!(
+            "node {leader} does not commit {change:?} at once; its answers are {replies:?}"
+        ))
     }
 
     fn remove_leader(&mut self) -> Result<(), String> {

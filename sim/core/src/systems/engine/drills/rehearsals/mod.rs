@@ -1,6 +1,8 @@
-//! A drill of Raft's rules: a copy of a node's core meets what could happen next, and must react as the rules say.
+//! A drill of Raft's rules: a copy of a node's core meets what could happen next, and must react as
+//! the rules say.
 //!
-//! Most broken rules do harm only if a rare state meets a rare message. The run supplies the state, and the drill the message.
+//! Most broken rules do harm only if a rare state meets a rare message. The run supplies the state,
+//! and the drill the message.
 //!
 //! | the copy meets | it must |
 //! | --- | --- |
@@ -11,7 +13,8 @@
 //! | as a candidate: late and repeated grants of members that are no quorum | not get further |
 //! | as an elected candidate: members that are no quorum, and lack its damaged entry | keep the entry |
 //!
-//! Not here: messages that no honest member sends ([`super::forgeries`]). Read next: `leading`, the rehearsals of leaders.
+//! Not here: messages that no honest member sends ([`super::forgeries`]). Read next: `leading`, the
+//! rehearsals of leaders.
 
 mod leading;
 
@@ -51,7 +54,11 @@ pub(crate) struct Facts {
 /// Holds all rehearsals that fit the role of a core.
 pub(crate) fn judge(core: &Core, facts: Facts) -> Verdict {
     let (me, members) = (core.identity().0, core.membership());
-    let voters: Vec<NodeId> = members.members().into_iter().filter(|node| *node != me && members.is_voter(*node)).collect();
+    let voters: Vec<NodeId> = members
+        .members()
+        .into_iter()
+        .filter(|node| *node != me && members.is_voter(*node))
+        .collect();
     let copy = || Rehearsal { core: core.clone(), facts, me };
     if matches!(core.role(), Role::Leader(_)) {
         copy().lead_without_disk()?;
@@ -65,7 +72,9 @@ pub(crate) fn judge(core: &Core, facts: Facts) -> Verdict {
     if let Some(lost) = core.log().lost_behind(core.commit_index()) {
         copy().seek_among_too_few(lost, &voters)?;
     }
-    let (Some(one), Some(other)) = (voters.first().copied(), voters.last().copied()) else { return Ok(()) };
+    let (Some(one), Some(other)) = (voters.first().copied(), voters.last().copied()) else {
+        return Ok(());
+    };
     let mut rehearsal = copy();
     rehearsal.on_earlier_term(one)?;
     rehearsal.vote(one)?;
@@ -105,7 +114,14 @@ impl Rehearsal {
     fn receive(&mut self, sender: NodeId, term: Term, body: Body) -> Vec<Effect> {
         let from = Peer { node: sender, incarnation: self.core.membership().incarnation(sender) };
         let to = Peer { node: self.me, incarnation: self.facts.incarnation };
-        let envelope = Envelope { cluster: self.facts.cluster, from, to, term, round: 1, ..Envelope::default() };
+        let envelope = Envelope {
+            cluster: self.facts.cluster,
+            from,
+            to,
+            term,
+            round: 1,
+            ..Envelope::default()
+        };
         self.handle(Input::Message { from: sender, message: Message { envelope, body } })
     }
 
@@ -121,10 +137,17 @@ impl Rehearsal {
     /// Asks for a pre-vote and a vote in new terms. Returns which of them are granted.
     fn campaign(&mut self, candidate: NodeId, last: LogId) -> [bool; 2] {
         let term = self.term().next();
-        let requests = [(term, Body::RequestPreVote { proposed: term.next(), last }), (term.next(), Body::RequestVote { last })];
+        let requests = [
+            (term, Body::RequestPreVote { proposed: term.next(), last }),
+            (term.next(), Body::RequestVote { last }),
+        ];
         requests.map(|(term, body)| {
-            let grants =
-                |answer: &Message| matches!(answer.body, Body::PreVote { granted: true, .. } | Body::Vote { granted: true });
+            let grants = |answer: &Message| {
+                matches!(
+                    answer.body,
+                    Body::PreVote { granted: true, .. } | Body::Vote { granted: true }
+                )
+            };
             self.ask(candidate, term, body).iter().any(grants)
         })
     }
@@ -139,12 +162,22 @@ impl Rehearsal {
 
     fn on_earlier_term(&mut self, sender: NodeId) -> Verdict {
         let (term, last) = (self.term(), LogId::default());
-        let Some(earlier) = term.0.checked_sub(1).filter(|earlier| *earlier > 0).map(Term) else { return Ok(()) };
+        let Some(earlier) = term.0.checked_sub(1).filter(|earlier| *earlier > 0).map(Term) else {
+            return Ok(());
+        };
         let append = Body::Append { prev: last, entries: Entries::default(), commit: LogIndex(0) };
-        for body in [Body::RequestPreVote { proposed: term, last }, Body::RequestVote { last }, HEARTBEAT, append] {
+        for body in [
+            Body::RequestPreVote { proposed: term, last },
+            Body::RequestVote { last },
+            HEARTBEAT,
+            append,
+        ] {
             let kind = body.kind();
             if !self.ask(sender, earlier, body).iter().any(|answer| answer.envelope.term == term) {
-                return self.breaks(Liveness, &format!("does not tell its term to the sender of a {kind} of an earlier one"));
+                return self.breaks(
+                    Liveness,
+                    &format!("does not tell its term to the sender of a {kind} of an earlier one"),
+                );
             }
         }
         Ok(())
@@ -154,19 +187,36 @@ impl Rehearsal {
         self.facts.now = self.facts.now.plus_ns(self.facts.timeout_ns);
         let own = self.core.log().last();
         let (term, index) = (own.term.0, own.index.0);
-        let ends = [(term.saturating_sub(1), index + 1), (term, index.saturating_sub(1)), (term, index), (term + 1, 1)];
-        for (term, index) in ends.into_iter().filter(|(term, index)| (*term == 0) == (*index == 0)) {
-            let (last, is_due) = (LogId { term: Term(term), index: LogIndex(index) }, (term, index) >= (own.term.0, own.index.0));
+        let ends = [
+            (term.saturating_sub(1), index + 1),
+            (term, index.saturating_sub(1)),
+            (term, index),
+            (term + 1, 1),
+        ];
+        for (term, index) in ends.into_iter().filter(|(term, index)| (*term == 0) == (*index == 0))
+        {
+            let (last, is_due) = (
+                LogId { term: Term(term), index: LogIndex(index) },
+                (term, index) >= (own.term.0, own.index.0),
+            );
             if self.campaign(candidate, last) != [is_due; 2] {
-                let (property, does) = if is_due { (Liveness, "refuses") } else { (LeaderCompleteness, "supports") };
-                return self.breaks(property, &format!("{does} a candidate whose log ends at {last}, and its own ends at {own}"));
+                let (property, does) =
+                    if is_due { (Liveness, "refuses") } else { (LeaderCompleteness, "supports") };
+                return self.breaks(
+                    property,
+                    &format!(
+                        "{does} a candidate whose log ends at {last}, and its own ends at {own}"
+                    ),
+                );
             }
-            // The candidate asks again. If it could hold the others back, nobody might ever be elected.
+            // The candidate asks again. If it could hold the others back, nobody might ever be
+            // elected.
             self.facts.now = self.facts.now.plus_ns(1);
             let deadline = self.core.deadline();
             self.receive(candidate, self.term(), Body::RequestVote { last });
             if !is_due && self.core.deadline() > deadline {
-                return self.breaks(Liveness, "postpones its election for a candidate that it refuses");
+                return self
+                    .breaks(Liveness, "postpones its election for a candidate that it refuses");
             }
         }
         Ok(())
@@ -174,7 +224,11 @@ impl Rehearsal {
 
     fn follow(&mut self, leader: NodeId, other: NodeId) -> Verdict {
         // A follower may know the leader of its term already.
-        let term = if self.is_follower() || self.term() == Term(0) { self.term().next() } else { self.term() };
+        let term = if self.is_follower() || self.term() == Term(0) {
+            self.term().next()
+        } else {
+            self.term()
+        };
         if self.ask(leader, term, HEARTBEAT).is_empty() || self.core.leader() != Some(leader) {
             return self.breaks(Liveness, "does not follow a new leader that it hears");
         }
@@ -189,7 +243,10 @@ impl Rehearsal {
         left_alone.wait_for_deadline();
         self.receive(leader, term, Body::TakeOver {});
         if is_voter && !left_alone.is_follower() && self.is_follower() {
-            return self.breaks(Liveness, "does not take over from a new leader, and would campaign after a timeout");
+            return self.breaks(
+                Liveness,
+                "does not take over from a new leader, and would campaign after a timeout",
+            );
         }
         Ok(())
     }
@@ -198,14 +255,20 @@ impl Rehearsal {
     fn seek_in_vain(&mut self, leader: NodeId) -> Verdict {
         for _ in lost_entries(&self.core) {
             self.facts.now = self.facts.now.plus_ns(self.facts.timeout_ns);
-            if !self.ask(leader, self.term(), HEARTBEAT).iter().any(|sent| matches!(sent.body, Body::RequestEntries { .. })) {
-                return self.breaks(Liveness, "does not ask its leader for its damaged entries again");
+            if !self
+                .ask(leader, self.term(), HEARTBEAT)
+                .iter()
+                .any(|sent| matches!(sent.body, Body::RequestEntries { .. }))
+            {
+                return self
+                    .breaks(Liveness, "does not ask its leader for its damaged entries again");
             }
         }
         Ok(())
     }
 
-    /// As many members as are no quorum, this node first, and another one that would complete it. `None` if it needs nobody.
+    /// As many members as are no quorum, this node first, and another one that would complete it.
+    /// `None` if it needs nobody.
     fn too_few(&self) -> Option<(Vec<NodeId>, NodeId)> {
         let members = self.core.membership();
         let mut others = members.members();
@@ -231,18 +294,32 @@ impl Rehearsal {
             return Ok(());
         }
         if members.contains(self.me) && members.incarnation(self.me) < self.facts.incarnation {
-            return self.breaks(ElectionSafety, "campaigns by members that name an earlier incarnation of it");
+            return self.breaks(
+                ElectionSafety,
+                "campaigns by members that name an earlier incarnation of it",
+            );
         }
         if self.core.lacks_state() {
             return self.breaks(Liveness, "campaigns, and has lost its state");
         }
         // A candidate may have earlier grants, and continue with them.
-        let is_new = effects.iter().any(|effect| matches!(effect, Effect::Observe(Observation::RoleChanged { .. })));
-        let is_asked =
-            |node| effects.iter().any(|sent| matches!(sent, Effect::Send { message, .. } if message.envelope.to.node == node));
-        let mut voters = members.members().into_iter().filter(|node| *node != self.me && members.is_voter(*node));
+        let is_new = effects
+            .iter()
+            .any(|effect| matches!(effect, Effect::Observe(Observation::RoleChanged { .. })));
+        let is_asked = |node| {
+            effects.iter().any(|sent| {
+                matches!(
+                    sent, Effect::Send { message, .. } if message.envelope.to.node == node
+                )
+            })
+        };
+        let mut voters = members
+            .members()
+            .into_iter()
+            .filter(|node| *node != self.me && members.is_voter(*node));
         if let Some(voter) = voters.find(|node| is_new && !is_asked(*node)) {
-            return self.breaks(Liveness, &format!("campaigns, and does not ask the voter {voter}"));
+            return self
+                .breaks(Liveness, &format!("campaigns, and does not ask the voter {voter}"));
         }
         let Some((heard, silent)) = self.too_few().filter(|_| is_new) else { return Ok(()) };
         if matches!(self.core.role(), Role::PreCandidate(_)) {
@@ -251,7 +328,10 @@ impl Rehearsal {
             self.grant_twice(&heard, &grant(term.next()));
             self.receive(silent, term, grant(term));
             if self.term() > term {
-                return self.breaks(Liveness, &format!("campaigns with the pre-votes of only the nodes {}", list(&heard)));
+                return self.breaks(
+                    Liveness,
+                    &format!("campaigns with the pre-votes of only the nodes {}", list(&heard)),
+                );
             }
             effects = self.receive(silent, term, grant(term.next()));
         }
@@ -262,7 +342,10 @@ impl Rehearsal {
         self.receive(silent, term, Body::PreVote { proposed: term.next(), granted: true });
         self.receive(silent, term, Body::Vote { granted: false });
         match self.core.role() {
-            Role::Leader(_) => self.breaks(ElectionSafety, &format!("leads with the votes of only the nodes {}", list(&heard))),
+            Role::Leader(_) => self.breaks(
+                ElectionSafety,
+                &format!("leads with the votes of only the nodes {}", list(&heard)),
+            ),
             _ => Ok(()),
         }
     }
@@ -276,25 +359,34 @@ impl Rehearsal {
         }
     }
 
-    /// Lets so many election timeouts pass, while all voters support the node. Returns the effects of their votes, if it has
-    /// campaigned.
+    /// Lets so many election timeouts pass, while all voters support the node. Returns the effects
+    /// of their votes, if it has campaigned.
     fn elect(&mut self, timeouts: u32, voters: &[NodeId]) -> Option<Vec<Effect>> {
         let before = self.term();
         for _ in 0..timeouts {
             let mut effects = self.wait_for_deadline();
             for voter in voters {
                 let term = self.term();
-                effects.extend(self.receive(*voter, term, Body::PreVote { proposed: term.next(), granted: true }));
+                effects.extend(self.receive(
+                    *voter,
+                    term,
+                    Body::PreVote { proposed: term.next(), granted: true },
+                ));
             }
             self.write(&effects);
         }
         // A candidate may have earlier answers, and continue with them.
         let term = Some(self.term()).filter(|term| *term > before)?;
-        Some(voters.iter().flat_map(|voter| self.receive(*voter, term, Body::Vote { granted: true })).collect())
+        Some(
+            voters
+                .iter()
+                .flat_map(|voter| self.receive(*voter, term, Body::Vote { granted: true }))
+                .collect(),
+        )
     }
 
-    /// Lets all voters elect a node whose uncommitted entry is damaged. Those that lack the entry would be a quorum only with the
-    /// node.
+    /// Lets all voters elect a node whose uncommitted entry is damaged. Those that lack the entry
+    /// would be a quorum only with the node.
     fn seek_among_too_few(&mut self, lost: LogId, voters: &[NodeId]) -> Verdict {
         if self.elect(TIMEOUTS_IN_VAIN, voters).is_none() {
             return Ok(());
@@ -306,11 +398,17 @@ impl Rehearsal {
                 break;
             }
             for _ in 0..2 {
-                self.receive(*voter, term, Body::Entries { first: lost, lacks: true, entries: Entries::default() });
+                self.receive(
+                    *voter,
+                    term,
+                    Body::Entries { first: lost, lacks: true, entries: Entries::default() },
+                );
             }
             if !self.core.log().holds(lost) {
-                return self
-                    .breaks(LeaderCompleteness, &format!("removes entry {lost}, which only the nodes {} lack", list(&lacking)));
+                return self.breaks(
+                    LeaderCompleteness,
+                    &format!("removes entry {lost}, which only the nodes {} lack", list(&lacking)),
+                );
             }
         }
         Ok(())

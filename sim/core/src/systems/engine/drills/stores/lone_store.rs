@@ -1,4 +1,5 @@
-//! A log store without a node, on a disk that works in a drawn order. Each of its events is compared with the model.
+//! A log store without a node, on a disk that works in a drawn order. Each of its events is
+//! compared with the model.
 //!
 //! Not here: the values that it gets ([`super`]).
 
@@ -36,7 +37,8 @@ pub(super) struct LoneStore {
     started: Vec<(OpId, DiskOp)>,
     /// The id of the last value. Its number is 0 in a new boot.
     last: IoId,
-    /// The durable content first, and then the content after each later value. A crash leaves one of them.
+    /// The durable content first, and then the content after each later value. A crash leaves one
+    /// of them.
     contents: VecDeque<Model>,
     is_open: bool,
     /// True if an operation of this boot may have failed.
@@ -52,7 +54,8 @@ pub(super) struct LoneStore {
 impl LoneStore {
     /// Boots a store on an empty disk.
     pub fn boot(options: Options, key: u64) -> Self {
-        let (mut device, mut started, boot) = (Device::with_copy_of(&Disk::default(), key), Vec::new(), BootNumber(1));
+        let (mut device, mut started, boot) =
+            (Device::with_copy_of(&Disk::default(), key), Vec::new(), BootNumber(1));
         device.inflict(0, DiskFault::Reorder);
         device.begin_boot(boot.0);
         Self {
@@ -94,7 +97,12 @@ impl LoneStore {
 
     /// The entries that are durable, and that no later value removes.
     pub fn durable_entries(&self) -> Vec<LogId> {
-        self.contents[0].entries.iter().copied().filter(|id| self.content().entries.contains(id)).collect()
+        self.contents[0]
+            .entries
+            .iter()
+            .copied()
+            .filter(|id| self.content().entries.contains(id))
+            .collect()
     }
 
     pub fn persist(&mut self, what: Persist) {
@@ -104,7 +112,12 @@ impl LoneStore {
 
     pub fn purge(&mut self, through: LogId) {
         let id = self.add_value(|content| content.purge(through));
-        let snapshot = SnapshotHeader { cluster: self.options.identity.cluster, last: through, hash: 0, members: members(3) };
+        let snapshot = SnapshotHeader {
+            cluster: self.options.identity.cluster,
+            last: through,
+            hash: 0,
+            members: members(3),
+        };
         self.wal.publish(id, through, snapshot.encode().into());
     }
 
@@ -139,11 +152,15 @@ impl LoneStore {
     pub fn fail_next_operation(&mut self) {
         if !std::mem::replace(&mut self.may_fail, true) {
             let error = DiskError::Io;
-            self.device.inflict(ERROR, DiskFault::Errors { on: Kinds::ALL, error, times: Some(1), outside_atlas: false });
+            self.device.inflict(
+                ERROR,
+                DiskFault::Errors { on: Kinds::ALL, error, times: Some(1), outside_atlas: false },
+            );
         }
     }
 
-    /// Ends the process, and boots the next one. No operation of the next one fails unless it is told to.
+    /// Ends the process, and boots the next one. No operation of the next one fails unless it is
+    /// told to.
     pub fn restart(&mut self, loses_power: bool) {
         self.device.crash();
         self.device.relieve(ERROR);
@@ -156,13 +173,16 @@ impl LoneStore {
         self.wal = Wal::boot(self.options, self.last.boot, &mut self.started);
     }
 
-    /// Works until nothing is left to do. Then all values are durable, and all requests are answered.
+    /// Works until nothing is left to do. Then all values are durable, and all requests are
+    /// answered.
     pub fn settle(&mut self) -> Result<(), String> {
         if self.work(OPERATIONS_MAX)? {
             return Err("it never comes to rest".to_owned());
         }
         if !self.is_open || self.contents.len() > 1 {
-            return Err("it rests before its log is recovered and all values are durable".to_owned());
+            return Err(
+                "it rests before its log is recovered and all values are durable".to_owned()
+            );
         }
         match self.wanted.iter().find(|id| self.content().entries.contains(id)) {
             Some(id) => Err(format!("it does not answer the request for entry {id}")),
@@ -174,7 +194,9 @@ impl LoneStore {
     pub fn work(&mut self, operations: u64) -> Result<bool, String> {
         self.flush();
         for _ in 0..operations {
-            let Some(Completed { issued, mut result, .. }) = self.device.complete() else { return Ok(false) };
+            let Some(Completed { issued, mut result, .. }) = self.device.complete() else {
+                return Ok(false);
+            };
             if let (Ok(DiskReply::Bytes(bytes)), true) = (&mut result, self.is_open) {
                 self.perhaps_spoil(bytes);
             }
@@ -182,7 +204,9 @@ impl LoneStore {
                 Some(StoreEvent::Recovered(recovered)) => self.recovered(&recovered)?,
                 Some(StoreEvent::Durable(id)) => self.became_durable(id)?,
                 Some(StoreEvent::Fetched(entries)) => self.fetched(&entries)?,
-                Some(StoreEvent::Failed(error)) if !self.may_fail => return Err(format!("it stops without a fault: {error}")),
+                Some(StoreEvent::Failed(error)) if !self.may_fail => {
+                    return Err(format!("it stops without a fault: {error}"));
+                }
                 Some(StoreEvent::Failed(_)) => {
                     let loses_power = self.draw(2) == 0;
                     self.restart(loses_power);
@@ -212,7 +236,10 @@ impl LoneStore {
     fn recovered(&mut self, recovered: &Recovered) -> Result<(), String> {
         let found = Model::of(recovered, &self.damaged)?;
         if !self.contents.contains(&found) {
-            return Err(format!("a start finds {found:?}, expected {:?} or a later content", self.contents[0]));
+            return Err(format!(
+                "a start finds {found:?}, expected {:?} or a later content",
+                self.contents[0]
+            ));
         }
         (self.contents, self.is_open) = ([found].into(), true);
         Ok(())
@@ -220,8 +247,14 @@ impl LoneStore {
 
     fn became_durable(&mut self, id: IoId) -> Result<(), String> {
         let later = self.last.seq.checked_sub(id.seq).and_then(|later| usize::try_from(later).ok());
-        let earlier = later.and_then(|later| self.contents.len().checked_sub(later + 1)).filter(|earlier| *earlier > 0);
-        self.contents.drain(..earlier.ok_or_else(|| format!("it reports {id} as durable, which is no value under way"))?);
+        let earlier = later
+            .and_then(|later| self.contents.len().checked_sub(later + 1))
+            .filter(|earlier| *earlier > 0);
+        self.contents.drain(
+            ..earlier.ok_or_else(|| {
+                format!("it reports {id} as durable, which is no value under way")
+            })?,
+        );
         Ok(())
     }
 

@@ -1,7 +1,8 @@
-//! A test of the log store by itself: it gets a drawn series of values and reads, and must agree with a model.
+//! A test of the log store by itself: it gets a drawn series of values and reads, and must agree
+//! with a model.
 //!
-//! A cluster seldom reads a segment while it is purged, or damages the one entry that names members. Here any step may follow any
-//! other.
+//! A cluster seldom reads a segment while it is purged, or damages the one entry that names
+//! members. Here any step may follow any other.
 //!
 //! | the store meets | it must |
 //! | --- | --- |
@@ -49,8 +50,10 @@ pub(super) fn judge(options: Options, key: u64) -> Result<(), String> {
     store.settle()?;
     for _ in 0..DAMAGES {
         let Some(id) = draw_durable(&mut store) else { break };
-        flip_bit(store.clone(), id).map_err(|error| format!("after a flipped bit in entry {id}, {error}"))?;
-        destroy_sector(store.clone(), id).map_err(|error| format!("after the loss of a sector near entry {id}, {error}"))?;
+        flip_bit(store.clone(), id)
+            .map_err(|error| format!("after a flipped bit in entry {id}, {error}"))?;
+        destroy_sector(store.clone(), id)
+            .map_err(|error| format!("after the loss of a sector near entry {id}, {error}"))?;
     }
     Ok(())
 }
@@ -88,7 +91,10 @@ fn take_step(store: &mut LoneStore) -> Result<(), String> {
 }
 
 fn begin_term(store: &mut LoneStore) {
-    store.persist(Persist::HardState(HardState { term: store.content().hard_state.term.next(), vote: None }));
+    store.persist(Persist::HardState(HardState {
+        term: store.content().hard_state.term.next(),
+        vote: None,
+    }));
 }
 
 fn append(store: &mut LoneStore, count: u64) {
@@ -96,8 +102,11 @@ fn append(store: &mut LoneStore, count: u64) {
         begin_term(store);
     }
     let (term, last) = (store.content().hard_state.term, store.content().last().index.0);
-    store
-        .persist(Persist::Append((last + 1..=last + count).map(|index| entry(LogId { term, index: LogIndex(index) })).collect()));
+    store.persist(Persist::Append(
+        (last + 1..=last + count)
+            .map(|index| entry(LogId { term, index: LogIndex(index) }))
+            .collect(),
+    ));
 }
 
 /// Removes some of the first entries, or all and more, as a leader's snapshot does.
@@ -126,10 +135,19 @@ fn draw_durable(store: &mut LoneStore) -> Option<LogId> {
 }
 
 fn flip_bit(mut store: LoneStore, id: LogId) -> Result<(), String> {
-    let Some((segment, place)) = rot::find(store.disk(), RotPlace::Entry(id.index.0)) else { return Ok(()) };
+    let Some((segment, place)) = rot::find(store.disk(), RotPlace::Entry(id.index.0)) else {
+        return Ok(());
+    };
     let (file, mut byte) = (segment.file_name(), [0]);
-    store.disk().promised(&file).into_iter().for_each(|content| _ = content.read(place.start, &mut byte));
-    store.damage(DiskOp::WriteSync { file, offset: place.start, bytes: vec![byte[0] ^ 1].into() }, vec![id])?;
+    store
+        .disk()
+        .promised(&file)
+        .into_iter()
+        .for_each(|content| _ = content.read(place.start, &mut byte));
+    store.damage(
+        DiskOp::WriteSync { file, offset: place.start, bytes: vec![byte[0] ^ 1].into() },
+        vec![id],
+    )?;
     if store.draw(2) == 0 {
         store.restart(true);
         store.settle()?;
@@ -143,8 +161,12 @@ fn flip_bit(mut store: LoneStore, id: LogId) -> Result<(), String> {
 
 fn destroy_sector(mut store: LoneStore, id: LogId) -> Result<(), String> {
     const SECTOR: u64 = SECTOR_BYTES as u64;
-    let Some((segment, place)) = rot::find(store.disk(), RotPlace::Entry(id.index.0)) else { return Ok(()) };
-    let before = DiskCopy::of(store.disk(), store.options).start().map_err(|error| format!("a start refuses: {error}"))?;
+    let Some((segment, place)) = rot::find(store.disk(), RotPlace::Entry(id.index.0)) else {
+        return Ok(());
+    };
+    let before = DiskCopy::of(store.disk(), store.options)
+        .start()
+        .map_err(|error| format!("a start refuses: {error}"))?;
     // The frame's header is in the sector of the payload, or shortly before it.
     let offset = (place.start / SECTOR).saturating_sub(store.draw(2)).max(1) * SECTOR;
     let bytes = Bytes::from(vec![if store.draw(2) == 0 { 0 } else { 0xa5 }; SECTOR_BYTES]);
@@ -152,7 +174,10 @@ fn destroy_sector(mut store: LoneStore, id: LogId) -> Result<(), String> {
     store.damage(DiskOp::WriteSync { file: segment.file_name(), offset, bytes }, doubtful)?;
     store.fetch(id);
     store.settle()?;
-    mishaps::judge_repair(DiskCopy::of(store.disk(), Options { initialize: false, ..store.options }), &before)
+    mishaps::judge_repair(
+        DiskCopy::of(store.disk(), Options { initialize: false, ..store.options }),
+        &before,
+    )
 }
 
 #[cfg(test)]
@@ -165,7 +190,8 @@ mod tests {
     fn the_store_agrees_with_the_model_under_all_settings() {
         for key in 0..squall_effort::pick(24, 96) {
             let options = Options {
-                segment_bytes: [2_048, 16_384, 1 << 20][usize::try_from(key % 3).expect("a small number")],
+                segment_bytes: [2_048, 16_384, 1 << 20]
+                    [usize::try_from(key % 3).expect("a small number")],
                 preallocate: key & 1 == 0,
                 zero_ahead_bytes: (key & 2) << 12,
                 cache_bytes: (key & 4) << 14,

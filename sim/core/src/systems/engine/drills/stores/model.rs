@@ -1,4 +1,5 @@
-//! The model of a log store: term and vote, and a list of entries. The payload of an entry follows from its id.
+//! The model of a log store: term and vote, and a list of entries. The payload of an entry follows
+//! from its id.
 
 use squall_raft::entry::{Entry, HardState, Payload, Persist};
 use squall_raft::log_view::View;
@@ -19,7 +20,8 @@ pub(super) fn entry(id: LogId) -> Entry {
         1 | 2 => Payload::Configuration(members(1 + draw(1) % 5).into()),
         // Zeros look like a part of the disk that was never written.
         kind => {
-            let len = usize::try_from((draw(1) % COMMAND_BYTES_MAX) >> (draw(2) % 6)).unwrap_or_default();
+            let len =
+                usize::try_from((draw(1) % COMMAND_BYTES_MAX) >> (draw(2) % 6)).unwrap_or_default();
             let filling = if kind == 3 { [0; 8] } else { draw(3).to_le_bytes() };
             Payload::Command(filling.into_iter().cycle().take(len).collect())
         }
@@ -40,7 +42,8 @@ pub(super) struct Model {
 }
 
 impl Model {
-    /// The log that a start has found, if its payloads are right. Only the `damaged` entries may lack theirs, and they must.
+    /// The log that a start has found, if its payloads are right. Only the `damaged` entries may
+    /// lack theirs, and they must.
     pub fn of(recovered: &Recovered, damaged: &[LogId]) -> Result<Self, String> {
         let Recovered { hard_state, purged, log, published, .. } = recovered;
         for (id, found) in log.iter() {
@@ -50,16 +53,26 @@ impl Model {
                 View::Pending => !damaged.contains(&id),
             };
             if !is_right {
-                return Err(format!("a start finds another payload in entry {id}, or is wrong about its damage"));
+                return Err(format!(
+                    "a start finds another payload in entry {id}, or is wrong about its damage"
+                ));
             }
         }
-        if log.has_lost_members() != damaged.iter().any(|id| matches!(entry(*id).payload, Payload::Configuration(_))) {
+        if log.has_lost_members()
+            != damaged.iter().any(|id| matches!(entry(*id).payload, Payload::Configuration(_)))
+        {
             return Err("a start is wrong about whether a damaged entry names members".to_owned());
         }
         if published.as_ref().map(|snapshot| snapshot.last).unwrap_or_default() != *purged {
-            return Err(format!("a start finds the log purged up to {purged}, and not the name of that snapshot"));
+            return Err(format!(
+                "a start finds the log purged up to {purged}, and not the name of that snapshot"
+            ));
         }
-        Ok(Self { hard_state: *hard_state, purged: *purged, entries: log.iter().map(|(id, _)| id).collect() })
+        Ok(Self {
+            hard_state: *hard_state,
+            purged: *purged,
+            entries: log.iter().map(|(id, _)| id).collect(),
+        })
     }
 
     pub fn last(&self) -> LogId {

@@ -1,4 +1,5 @@
-//! The writes of one client since the judge of outages has last looked. Opening a session counts as a write.
+//! The writes of one client since the judge of outages has last looked. Opening a session counts as
+//! a write.
 //!
 //! Not here: what the client concludes from an answer (`caller`).
 
@@ -44,11 +45,17 @@ impl Writes {
     #[inline]
     pub fn answered(&mut self, reply: &Reply) {
         match reply {
-            Reply::Applied { .. } | Reply::Registered { .. } | Reply::SessionExpired | Reply::Forgotten => {
+            Reply::Applied { .. }
+            | Reply::Registered { .. }
+            | Reply::SessionExpired
+            | Reply::Forgotten => {
                 (self.is_answered, self.asked) = (true, None);
             }
             Reply::Refused(why) => {
-                self.sent = (self.sent.0.saturating_sub(1), self.sent.1.saturating_sub(std::mem::take(&mut self.latest_bytes)));
+                self.sent = (
+                    self.sent.0.saturating_sub(1),
+                    self.sent.1.saturating_sub(std::mem::take(&mut self.latest_bytes)),
+                );
                 self.asked.take_if(|_| *why != Refused::Busy);
             }
             // The other answers are those of reads, or leave the outcome open.
