@@ -26,10 +26,12 @@ fn main() -> Result<(), Box<dyn Error>> {
     println!("cargo::rerun-if-changed=scenarios");
     println!("cargo::rerun-if-changed=build.rs");
     println!("cargo::rustc-check-cfg=cfg(programs)");
+
     // `squall-linux` is empty for all other targets.
     if env::var("TARGET").is_ok_and(|target| target == "x86_64-unknown-linux-gnu") {
         println!("cargo::rustc-cfg=programs");
     }
+
     let root = PathBuf::from(env::var("CARGO_MANIFEST_DIR")?).join("scenarios");
     let mut files = Vec::new();
     walk(&root, "ron", &mut files)?;
@@ -38,6 +40,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         table.push((name(&root, &file)?, file));
     }
     table.sort();
+
     let mut code = String::from("&[\n");
     for (name, file) in table {
         writeln!(code, "    ({name:?}, include_str!({:?})),", file.display().to_string())?;
@@ -63,10 +66,12 @@ fn fingerprint() -> Result<u64, Box<dyn Error>> {
         println!("cargo::rerun-if-changed={}", root.join(folder).display());
         walk(&root.join(folder), "rs", &mut files)?;
     }
+
     if files[0].is_file() {
         println!("cargo::rerun-if-changed={}", files[0].display());
     }
     files.sort();
+
     let mut hash: u64 = 0xcbf2_9ce4_8422_2325; // FNV-1a
     for file in files {
         // A checkout may lack the lock file for a moment, and so does a vendored package.

@@ -265,6 +265,7 @@ mod tests {
             applied_index: 12,
             digest: 0xab,
         };
+
         EndOfRun {
             leader: Some(2),
             reign_ns: None,

@@ -66,6 +66,7 @@ pub fn sample(
     let equivalent = toml::de::DeTable::parse(equivalent)
         .map_err(|error| format!("found no table of reasons: {error}"))?;
     let mut mutants = Vec::new();
+
     // Every sample lists the mutants that the settings leave out.
     for listed in list.iter().filter(|listed| listed["suppression"].is_null()) {
         let text = |name: &str| {
@@ -73,6 +74,7 @@ pub fn sample(
         };
         let (id, file, line) =
             (text("id")?, text("file")?, listed["line"].as_u64().unwrap_or_default());
+
         // Audits judge the engine. The settings can only leave out those in files of their own.
         if !is_switched_off(&source(file)?, line) && !text("item_path")?.contains("::audit") {
             mutants.push(Mutant {
@@ -156,6 +158,7 @@ pub fn table(mutants: &[Mutant]) -> String {
             rows.entry(row).or_default()[mutant.fate as usize] += 1;
         }
     }
+
     let mut out = "| code | storm | only tests | survived | equivalent | score |\n\
          | --- | --- | --- | --- | --- | --- |\n"
         .to_owned();
@@ -165,12 +168,14 @@ pub fn table(mutants: &[Mutant]) -> String {
         let _ =
             writeln!(out, "| {name} | {storm} | {tests} | {survived} | {equivalent} | {score} % |");
     }
+
     let mut times: Vec<u64> = mutants
         .iter()
         .filter(|mutant| mutant.fate == Fate::Storm)
         .map(|mutant| mutant.noticed_ms)
         .collect();
     times.sort_unstable();
+
     let _ = writeln!(
         out,
         "\nThe storm needs {} ms for half of those that it notices.",
@@ -220,6 +225,7 @@ mod tests {
         judge(&mut mutants, &report(&storm), Fate::Storm).expect("a report");
         judge(&mut mutants, &report(&["a", "c", "g"].map(|id| (id, "Killed", ""))), Fate::Tests)
             .expect("a report");
+
         let table = table(&mutants);
         let sums = "| core | 2 | 1 | 1 | 1 | 75 % |\n\
                  | unsimulated files | 0 | 1 | 0 | 0 | 100 % |\n\

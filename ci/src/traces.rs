@@ -45,6 +45,7 @@ pub fn parse(stdout: &str) -> Result<Traces, String> {
             return Err(format!("found `{name}` twice in `results`, expected it once"));
         }
     }
+
     if traces.is_empty() {
         return Err("found empty `results`, expected every bundled scenario".to_owned());
     }

@@ -176,6 +176,7 @@ impl Ignored {
             "sim/examples/primary-backup/Cargo.toml",
             "sim/examples/shop/Cargo.toml",
         ];
+
         let never =
             Vec::from_iter([".git", "target"].into_iter().chain(of_users).map(str::to_owned));
         let mut ignored = Self { paths: never, endings: Vec::new() };

@@ -27,6 +27,7 @@ fn program(name: &str, hash: &str, status: u8) -> PathBuf {
          '{{\"name\":\"storm\",\"verdict\":\"pass\",\"trace_hash\":\"'\"{hash}\"'\"}}]}}'\n\
          exit {status}\n"
     );
+
     let guard = WRITING.lock();
     std::fs::write(&path, script).expect("a writable target folder");
     std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755))

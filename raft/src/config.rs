@@ -291,6 +291,7 @@ impl Config {
             self.piece_bytes,
             || format!("{PIECE_BYTES_MIN} to {PIECE_BYTES_MAX} bytes"),
         )?;
+
         let members = &self.membership;
         let witnesses =
             members.voters().iter().filter(|node| members.is_witness(**node)).count() as u64;
@@ -386,6 +387,7 @@ impl Limits {
                 )
             },
         )?;
+
         require(
             self.uncommitted_bytes_max >= self.command_bytes_max,
             "limits.uncommitted_bytes_max",
@@ -446,6 +448,7 @@ mod tests {
         breaks("limits.command_bytes_max", |config| {
             config.limits.command_bytes_max = (64 << 20) + 1
         });
+
         let mut smallest = config();
         smallest.limits = Limits {
             inflight_appends_max: 1,

@@ -176,6 +176,7 @@ mod tests {
                 seen.push(digest(&changed));
             }
         }
+
         let all = seen.len();
         seen.sort_unstable();
         seen.dedup();

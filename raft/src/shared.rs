@@ -180,6 +180,7 @@ mod tests {
                 prop_assert_eq!(shared.len(), plain.len());
                 prop_assert_eq!(shared.last(), plain.last());
             }
+
             branches.push((shared, plain));
             for (shared, plain) in &branches {
                 prop_assert!(shared.iter().eq(plain.iter()));

@@ -34,6 +34,7 @@ fn main() -> ExitCode {
             return ExitCode::from(2);
         }
     };
+
     let trials = files.into_iter().map(|path| {
         let name = path.strip_prefix(&root).unwrap_or(&path).display().to_string();
         Trial::test(name, move || check(&path))
@@ -56,10 +57,12 @@ fn check(path: &Path) -> Result<(), Failed> {
         )
         .into());
     }
+
     let millions = |text: String| {
         text.parse::<u32>().map_err(|_| format!("SQUALL_RETRY: found {text:?}, expected a number"))
     };
     let millions = std::env::var("SQUALL_RETRY").ok().map(millions).transpose()?;
+
     // The search for a failure that must be there needs its whole budget.
     let is_fixed = record.status == Status::Fixed
         && record.bug.as_ref().is_none_or(|_| !cfg!(feature = "mutants"));

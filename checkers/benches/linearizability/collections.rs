@@ -46,6 +46,7 @@ pub fn generated(name: &str) -> Option<(Drawn, bool)> {
         clients: number(clients),
         unknown_ppm: number(unknown),
     };
+
     let is_ok = end == "ok";
     let drawn = match object {
         "queue" => Drawn::Queue(draw_queue(calls(1), is_ok)),
@@ -104,6 +105,7 @@ fn draw_queue(mut calls: Calls, is_ok: bool) -> History<queue::Input, queue::Out
             action: if random.below(2) == 0 { Action::Enqueue { value } } else { Action::Dequeue },
         }
     });
+
     let mut values = VecDeque::new();
     for operation in &mut operations {
         match (&operation.input.action, &mut operation.outcome) {
@@ -114,6 +116,7 @@ fn draw_queue(mut calls: Calls, is_ok: bool) -> History<queue::Input, queue::Out
             (Action::Dequeue, _) => {}
         }
     }
+
     if !is_ok {
         // Two values leave in the wrong order. Their dequeues certainly do not overlap.
         let is_taken = |op: &&mut Operation<Input, Output>| {
@@ -142,6 +145,7 @@ fn draw_set(mut calls: Calls, only_grows: bool, is_ok: bool) -> History<set::Inp
         };
         Input { key, action }
     });
+
     let mut elements = BTreeSet::new();
     for operation in &mut operations {
         let answer = match &operation.input.action {
@@ -154,6 +158,7 @@ fn draw_set(mut calls: Calls, only_grows: bool, is_ok: bool) -> History<set::Inp
             *output = answer;
         }
     }
+
     if !is_ok {
         let half = operations.len() / 2;
         // Either a query sees an element that was never there, or a read misses one that was added

@@ -56,12 +56,14 @@ fn stale(drawn: &mut Drawn, mix: Mix, key: usize, at: usize) -> bool {
     if !matches!(read.input, Input::Get { .. }) {
         return false;
     }
+
     let from = at.saturating_sub(400);
     let before = || effects[from..at].iter().filter(|(op, _)| is_write(&drawn.operations[*op]));
     // The last write that had certainly returned when the read began.
     let over =
         before().map(|(op, _)| &drawn.operations[*op]).filter(|op| returned(op) < read.invoked_at);
     let Some(latest) = over.map(|op| op.invoked_at).max() else { return false };
+
     let written = |op: &Op| match &op.input {
         Input::Put { value, .. } | Input::Cas { value, .. } => Some(value.clone()),
         _ => None,
@@ -74,12 +76,14 @@ fn stale(drawn: &mut Drawn, mix: Mix, key: usize, at: usize) -> bool {
     if mix != Mix::Small {
         possible.clear();
     }
+
     let near = &effects[from..(at + 400).min(effects.len())];
     possible.extend(
         near.iter()
             .filter(|(op, _)| returned(&drawn.operations[*op]) >= latest)
             .map(|(_, value)| value.clone()),
     );
+
     let is_old =
         |op: &Op, value: &Option<Bytes>| returned(op) < latest && !possible.contains(value);
     let old = before().filter(|(op, value)| is_old(&drawn.operations[*op], value)).last();
@@ -117,6 +121,7 @@ fn lost(drawn: &mut Drawn, key: usize, at: usize) -> bool {
     if !matches!(write.input, Input::Put { .. } | Input::Append { .. }) {
         return false;
     }
+
     let before = effects[..at].iter().rev().find(|(op, _)| is_write(&drawn.operations[*op]));
     let Some((previous, value)) = before.cloned() else { return false };
     let Some(readers) = readers(drawn, key, at) else { return false };
@@ -126,6 +131,7 @@ fn lost(drawn: &mut Drawn, key: usize, at: usize) -> bool {
     {
         return false;
     }
+
     for reader in readers {
         drawn.operations[reader].outcome = Outcome::Ok(Output::Value(value.clone()));
     }

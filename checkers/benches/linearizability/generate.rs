@@ -118,10 +118,12 @@ pub fn draw(shape: Shape) -> Drawn {
             effects: vec![Vec::new(); keys],
         },
     };
+
     for client in 0..shape.clients {
         let at = world.random.delay(100);
         world.plan(at, Moment::Invoke { client });
     }
+
     let mut rank = 0;
     while let Some(Reverse((now, _, moment))) = world.queue.pop() {
         match moment {
@@ -151,6 +153,7 @@ impl World {
         let [effect, answer] = [0; 2].map(|_| self.random.delay(500));
         self.key_of.push(key);
         self.drawn.positions.push(None);
+
         let outcome = if is_unknown { Outcome::Unknown } else { Outcome::Ok(Output::Done) };
         let id = operation as u64;
         self.drawn.operations.push(Operation {
@@ -161,6 +164,7 @@ impl World {
             invoked_at: rank,
             returned_at: rank,
         });
+
         if is_unknown {
             // The operation takes effect long after the client gave up, or never.
             if self.random.below(2) == 0 {
@@ -217,6 +221,7 @@ impl World {
             Input::Cas { .. } => (old, Output::Changed(false)),
             Input::Delete { .. } => unreachable!("no mix deletes"),
         };
+
         self.values[key].clone_from(&new);
         self.drawn.effects[key].push((operation, new));
         self.drawn.positions[operation] = Some(rank);

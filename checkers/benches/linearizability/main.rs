@@ -49,6 +49,7 @@ fn main() {
         "{:<36} {:>8} {:>12} {:>12} {:>9} {:>9}",
         "row", "verdict", "ms", "porcupine", "ratio", "peak MiB"
     );
+
     let (mut etcd, mut etcd_porcupine) = (Vec::new(), 0.0);
     let recorded = std::env::var_os("SQUALL_HISTORIES").map(PathBuf::from);
     for row in rows(recorded.is_some()) {
@@ -61,6 +62,7 @@ fn main() {
             etcd_porcupine += row.porcupine_ms.unwrap_or(0.0);
         }
     }
+
     if !etcd.is_empty() {
         let sum: f64 = etcd.iter().sum();
         println!(
@@ -85,11 +87,13 @@ fn measured(row: &Row, recorded: Option<&Path>) -> f64 {
         }
         return ms;
     }
+
     match collections::generated(&row.name) {
         Some((Drawn::Queue(history), is_ok)) => return judged(row, &Queue, &history, Some(is_ok)),
         Some((Drawn::Set(history), is_ok)) => return judged(row, &Set, &history, Some(is_ok)),
         None => {}
     }
+
     let folder = recorded.expect("rows of recorded histories are there only with them");
     let bytes = |path: &Path| {
         std::fs::read(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
@@ -101,6 +105,7 @@ fn measured(row: &Row, recorded: Option<&Path>) -> f64 {
             read(&model, &row.name, &bytes, Some(Format::JepsenLog)).expect("it is well-formed");
         return judged(row, &model, &recorded.history, None);
     }
+
     let bytes = bytes(&folder.join("kv").join(&row.name));
     let recorded = read(&Kv, &row.name, &bytes, Some(Format::Edn)).expect("it is well-formed");
     judged(row, &Kv, &recorded.history, None)
@@ -128,12 +133,14 @@ fn judged<M: Model>(
             Verdict::Unknown { .. } => "unknown",
         };
     });
+
     let said = |is_ok: bool| if is_ok { "ok" } else { "illegal" };
     let expected = expected.or(match row.porcupine_verdict.as_str() {
         "Ok" => Some(true),
         "Illegal" => Some(false),
         _ => None,
     });
+
     if let Some(is_ok) = expected {
         assert!(
             [said(is_ok), "unknown"].contains(&verdict),
@@ -142,6 +149,7 @@ fn judged<M: Model>(
             said(is_ok)
         );
     }
+
     let porcupine =
         row.porcupine_ms.map_or_else(|| row.porcupine_verdict.clone(), |ms| format!("{ms:.3}"));
     let ratio = row.porcupine_ms.map_or_else(String::new, |theirs| format!("{:.1}", theirs / ms));

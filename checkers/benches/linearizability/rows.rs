@@ -51,6 +51,7 @@ pub fn generated(name: &str) -> Option<(Drawn, bool)> {
         "appends" => Mix::Appends,
         _ => return None,
     };
+
     let number = |part: &str| part[1..].parse::<u64>().expect("a letter and a number");
     let shape = Shape {
         mix,
@@ -60,12 +61,14 @@ pub fn generated(name: &str) -> Option<(Drawn, bool)> {
         unknown_ppm: number(unknown),
         seed: number(operations) / 1_000 + number(clients),
     };
+
     let fault = match end {
         "stale" => Some(Fault::Stale),
         "lost" => Some(Fault::Lost),
         "dup" => Some(Fault::Dup),
         _ => None,
     };
+
     // Not every history has a place for every fault. If there is none, the next seed is tried.
     let drawn = (0..100).find_map(|more| {
         let mut drawn = draw(Shape { seed: shape.seed + 1_000 * more, ..shape });

@@ -65,9 +65,11 @@ impl Annotations {
             }
             return;
         }
+
         let undone = std::mem::take(self.lasting.or_insert(what.to_owned(), Vec::new()));
         undone.iter().for_each(|at| self.all[*at].undone_at = Some(now));
         let at = self.all.len();
+
         // An event that undoes a fault, such as a start after a kill, is not a fault itself.
         let undo = undone_by(what).filter(|_| undone.is_empty());
         let lasts = undo.is_some();

@@ -37,6 +37,7 @@ impl Clocks {
                 format!("{}, when this process was last seen, or later", describe(last)),
             ));
         }
+
         let is_swapped = |latest: &i128| {
             order == Order::OfLines && time.saturating_add(SWAPPED_MAX_NS) < *latest
         };

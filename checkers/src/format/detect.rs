@@ -61,6 +61,7 @@ impl Format {
                 _ => {}
             }
         }
+
         let is_edn = match within {
             Some(inside) => inside.is_empty() || inside.starts_with(['{', '#', ']', ')']),
             None => text.starts_with('#'),

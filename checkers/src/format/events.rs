@@ -166,11 +166,13 @@ impl Events<'_> {
             );
             return Err(wrong.at(place));
         }
+
         let (open, asked) = self.opened(event).map_err(|wrong| wrong.at(place))?;
         if self.lines.is_empty() {
             self.operations.reserve(self.expected);
             self.lines.reserve(self.expected);
         }
+
         let now = self.tick(time);
         self.operations
             .invoke(open.position as u64, process, &asked, now)
@@ -203,6 +205,7 @@ impl Events<'_> {
             }
             (Shape::Cas, value) => return Err(Wrong::value(value, "`[expected new]`")),
         };
+
         Ok((
             Open {
                 position: self.operations.count(),
@@ -278,6 +281,7 @@ impl Events<'_> {
                 format!("the key that process {process} has invoked in line {}", open.invoked.line),
             ));
         }
+
         if named == open.named {
             return Ok(open);
         }

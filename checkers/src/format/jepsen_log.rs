@@ -58,11 +58,13 @@ pub(super) fn read(
         )
         .at(Place::line(1)));
     }
+
     let mut look = Look::of(text);
     let invocations =
         Lines::new(text, look).filter_map(move |(_, line)| look.find(&line)?.invocation());
     let mut runs =
         Runs::new(operations, Format::JepsenLog, options, expected, Box::new(invocations));
+
     // True after an operation that ends with its value.
     let mut follows_value = false;
     let mut lines = Lines::new(text, look);
@@ -98,6 +100,7 @@ pub(super) fn read(
         }
         last = (number, line);
     }
+
     if !text.ends_with('\n') {
         is_whole(&last.1, look).map_err(|wrong| wrong.at(Place::line(last.0)))?;
     }
@@ -165,12 +168,14 @@ impl<'a> Iterator for Lines<'a> {
         {
             return Some((number, line.into()));
         }
+
         // Some programs wrap at a space and drop it, and others wrap inside of a word.
         let (joined, added) = match [" ", ""].map(|between| self.joined(line, between)) {
             [Some(one), None] | [None, Some(one)] => one,
             [Some(one), Some(other)] if self.look.is_same(&one.0, &other.0) => one,
             _ => return Some((number, line.into())),
         };
+
         self.rest.nth(added - 1);
         self.count += added;
         Some((number, joined.into()))
@@ -295,6 +300,7 @@ impl<'a> LogLine<'a> {
                 process
             }
         };
+
         let event = Event { process, f, key: None, value: &value, has_error, time: None, place };
         match returned {
             None => events.invoke(&event)?,
@@ -323,6 +329,7 @@ impl<'a> LogLine<'a> {
             }
             (_, Err(wrong)) => return Err(wrong),
         };
+
         let error = error.trim();
         if returned.is_none() && !error.is_empty() {
             return Err(Wrong::new(

@@ -89,10 +89,12 @@ impl<'m> Maps<'m> {
         if !matches!(map, Value::Map(_)) {
             return Err(at(Wrong::value(map, "a map of an invocation or a return")));
         }
+
         if self.begins_again(map).map_err(at)? {
             self.next_run()?;
             self.begins_again(map).map_err(at)?;
         }
+
         let who = self.who(map).map_err(at)?;
         let time = self.time(map, &who).map_err(at)?;
         let value = map.get("value").unwrap_or(&Value::Null);
@@ -101,6 +103,7 @@ impl<'m> Maps<'m> {
             Err(_) if matches!(who, Who::Named(_)) => Some(Returned::Info),
             Err(missing) => return Err(missing),
         };
+
         let f = map.get("f").and_then(Value::name);
         let process = match who {
             Who::Process(process) => process,
@@ -113,10 +116,12 @@ impl<'m> Maps<'m> {
                 process
             }
         };
+
         if returned == Some(Returned::Info) && !self.runs.events.has_open(process) {
             self.runs.events.remark(process, f.unwrap_or_default(), value, time, place);
             return Ok(());
         }
+
         let f = match (f, self.field(map, "f").map_err(at)?) {
             (Some(f), _) => f,
             (None, other) => {
@@ -126,6 +131,7 @@ impl<'m> Maps<'m> {
                 )));
             }
         };
+
         let key = map.get("key").filter(|key| **key != Value::Null);
         let has_error = map.get("error").is_some_and(|error| *error != Value::Null);
         let event = Event { process, f, key, value, has_error, time, place };
@@ -180,12 +186,14 @@ impl<'m> Maps<'m> {
                 )
             })?),
         };
+
         let time = match (of_order, given) {
             (Some(time), _) => Some(time.into()),
             // The unit of a fraction is unknown, and the order of the lines needs no times.
             (None, Some(Value::Text(_) | Value::Other(_))) => None,
             (None, _) => self.number(map, "time")?,
         };
+
         if let Some(time) = time {
             let process = if let Who::Process(process) = who { Some(*process) } else { None };
             let describe = |time: i128| match (&self.times, u64::try_from(time)) {
@@ -220,6 +228,7 @@ impl<'m> Maps<'m> {
                 && self.index.replace(0).is_some()
                 && (is_known || self.share_indexes));
         }
+
         match self.index.replace(index) {
             Some(last) if index == 0 && 0 < last => Ok(true),
             Some(last) if index <= last => Err(self

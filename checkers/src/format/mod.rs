@@ -160,6 +160,7 @@ fn runs(
         let found = if text.is_empty() { "an empty file" } else { "nothing but white space" };
         return Err(Wrong::new(found, "a history").at(Place::line(1)));
     }
+
     let guessed = Format::guess(text);
     let format = options.format.or(guessed).ok_or_else(|| {
         Wrong::new(
@@ -168,6 +169,7 @@ fn runs(
         )
         .at(Place::line(1))
     })?;
+
     let expected = room::operations(text, format, operations.each_bytes(), options)?;
     let read = match format {
         Format::Jsonl => jsonl::read(operations, text, options, expected),

@@ -23,6 +23,7 @@ impl Decimal {
         {
             return None;
         }
+
         let all = [whole, fraction].concat();
         let kept = all.trim_end_matches('0');
         let shift = i64::try_from(kept.len()).ok()? - i64::try_from(whole.len()).ok()?;

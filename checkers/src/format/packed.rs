@@ -34,6 +34,7 @@ pub(super) fn unpack(bytes: &[u8], memory_bytes: u64) -> Result<Cow<'_, [u8]>, M
             memory_bytes,
         ));
     }
+
     match OTHERS.iter().find(|(at, signature, _)| {
         content.get(*at..).is_some_and(|rest| rest.starts_with(signature))
     }) {

@@ -76,6 +76,7 @@ fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, Misplaced> {
             }
         }
     }
+
     if rest.is_empty() {
         return Ok(text);
     }

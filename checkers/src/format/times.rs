@@ -84,6 +84,7 @@ fn date(text: &str) -> Option<i128> {
     if !(1..=12).contains(&month) || !(1..=31).contains(&day) || 23 < hour || 59 < minute {
         return None;
     }
+
     let ahead = match zone {
         "" | "Z" | "z" => 0,
         zone => {
@@ -92,6 +93,7 @@ fn date(text: &str) -> Option<i128> {
             hours_and_minutes / 100 * 60 + hours_and_minutes % 100
         }
     };
+
     // Years begin in March here, so that the leap day is their last.
     let (year, month) = if month < 3 { (year - 1, month + 9) } else { (year, month - 3) };
     let days =

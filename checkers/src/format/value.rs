@@ -158,6 +158,7 @@ impl Value {
                 out.push(' ')
             }
         };
+
         match self {
             Self::Null => out.push_str("nil"),
             Self::List(values) => {
@@ -213,6 +214,7 @@ impl Value {
                 "values nested more than {DEPTH_MAX} levels deep"
             )));
         }
+
         let inner = |json: &RawValue| Self::nested(json.get(), depth + 1);
         Ok(match text.as_bytes() {
             b"null" => Self::Null,

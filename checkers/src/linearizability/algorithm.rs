@@ -106,10 +106,12 @@ fn compete<const W: usize>(
         let start = Cut { at: 0, now: 1, machine: object.machine() };
         return depth::Depth::<W>::new(partition, &numbers, &start).run(&mut meter);
     }
+
     let mut sets = search::Sets::<W>::new(object, &numbers);
     if only.is_some() {
         return sets.run(&mut meter);
     }
+
     let mut turn = FIRST_TURN_EACH * partition.ops.len() as u64;
     let mut depth: Option<(usize, depth::Depth<'_, W>)> = None;
     loop {

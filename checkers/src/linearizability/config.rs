@@ -151,6 +151,7 @@ impl<const W: usize> Table<W> {
         if self.find_equal(config) {
             return None;
         }
+
         let (head, mut steps) = (self.head(config.state), 0);
         let mut place = head;
         while place != NONE && steps < DOMINANCE_REACH {
@@ -164,6 +165,7 @@ impl<const W: usize> Table<W> {
             }
             place = member.before;
         }
+
         let place = self.push(*config, NONE);
         self.index(place);
         Some(place)

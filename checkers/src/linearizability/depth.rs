@@ -109,6 +109,7 @@ impl<'p, const W: usize> Depth<'p, W> {
                 return Ok(self.order.clone());
             }
         }
+
         while !self.choices.is_empty() {
             meter.spend(1, || self.bytes())?;
             let Some((slot, place)) = self.choose() else {
@@ -124,6 +125,7 @@ impl<'p, const W: usize> Depth<'p, W> {
                 return Ok(self.order.clone());
             }
         }
+
         let Event::Return(dead) = self.partition.events[self.farthest as usize] else {
             unreachable!("only a return stops an order")
         };
@@ -160,6 +162,7 @@ impl<'p, const W: usize> Depth<'p, W> {
         if place.at as usize == self.partition.events.len() {
             return true;
         }
+
         self.farthest = self.farthest.max(place.at);
         let known = place.remembered();
         let hash = known.hash();
@@ -169,6 +172,7 @@ impl<'p, const W: usize> Depth<'p, W> {
             self.order.truncate(self.choices.last().map_or(0, |choice| choice.length));
             return false;
         }
+
         let (index, tried) = (position(self.tried.len()), &self.tried);
         self.index.insert(hash, index, &|index| tried[index as usize].hash());
         self.tried.push(known);

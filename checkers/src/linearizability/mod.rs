@@ -226,10 +226,12 @@ pub(crate) fn check_keys<K: Ord>(
             }
             SearchResult::Limit(limit) => undecided = undecided.or(Some((rank, limit))),
         }
+
         progress.keys += 1;
         progress.operations += of_key.judged;
         watch(progress);
     }
+
     Some(
         undecided.map_or(Verdict::Ok(orders), |(rank, limit)| Verdict::Unknown {
             key: key(rank),

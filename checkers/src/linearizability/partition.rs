@@ -126,6 +126,7 @@ impl Spans {
             ops[index as usize].returned = position(events.len());
             events.push(Event::Return(index));
         }
+
         for (_, invoked) in invokes {
             ops[invoked as usize].invoked = position(events.len());
             events.push(Event::Invoke(invoked));

@@ -186,6 +186,7 @@ impl<const W: usize> Slots<W> {
             self.ahead.push(Bits::EMPTY);
             self.slots.len() - 1
         });
+
         let (mut hides, mut ahead) = (Bits::EMPTY, Bits::EMPTY);
         for other in self.occupied.iter() {
             let known = self.slots[other].as_ref().expect("only occupied slots are pending");
@@ -205,6 +206,7 @@ impl<const W: usize> Slots<W> {
                 }
             }
         }
+
         (self.hides[slot], self.ahead[slot]) = (hides, ahead);
         self.occupied.set(slot);
         if is_unknown {

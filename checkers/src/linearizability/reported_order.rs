@@ -63,12 +63,14 @@ pub fn verify_witness<M: Model>(
         positions.len(),
         "each operation has a position, or none"
     );
+
     let operations = history.operations();
     // Operations are large and many. So only positions are sorted, and each operation is read when
     // its turn comes.
     let mut placed: Vec<(u64, u32)> =
         (0..).zip(positions).filter_map(|(place, at)| Some(((*at)?, place))).collect();
     sort::numbered(&mut placed);
+
     let mut replay =
         Replay { model, keys: Keys::default(), objects: Vec::new(), orders: Vec::new() };
     let mut ties = Vec::new();
@@ -84,6 +86,7 @@ pub fn verify_witness<M: Model>(
         ties.sort_by_key(|operation| (is_last(operation), operation.invoked_at));
         ties.drain(..).try_for_each(|operation| replay.take(operation))?;
     }
+
     let left_out = operations.iter().zip(positions).filter(|(_, at)| at.is_none());
     left_out
         .map(|(operation, _)| operation)

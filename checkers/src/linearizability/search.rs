@@ -104,6 +104,7 @@ impl<const W: usize> Frontier<W> {
         if self.done.is_empty() {
             return Ok(false);
         }
+
         self.slots.vacate(slot);
         self.slots.pass_time();
         if let [config] = &mut self.done[..] {
@@ -118,6 +119,7 @@ impl<const W: usize> Frontier<W> {
             self.configs.clear();
             self.configs.extend(self.next.iter());
         }
+
         if let Some(steps) = &mut self.steps {
             steps.prune(&mut self.configs);
         }
@@ -144,6 +146,7 @@ impl<const W: usize> Frontier<W> {
                 self.work.extend(self.seen.insert(&config));
             }
         }
+
         while let Some(place) = self.work.pop() {
             let Some(&config) = self.seen.get(place) else { continue };
             // A configuration costs a step for each pair of pending operations.
@@ -252,6 +255,7 @@ impl<'p, const W: usize> Sets<'p, W> {
                     }
                 }
             }
+
             self.at += 1;
             if self.cut.at + CUT_EVERY.max(partition.events.len() / CUT_PART) <= self.at {
                 self.cut_if_quiet();

@@ -59,6 +59,7 @@ impl Steps {
                 places[self.steps[place].before as usize] = START;
             }
         }
+
         let mut kept = 0;
         for place in 0..self.steps.len() {
             if places[place] != NEVER {
@@ -73,6 +74,7 @@ impl Steps {
                 kept += 1;
             }
         }
+
         self.steps.truncate(kept);
         self.crowded_at = (kept * 2).max(1 << 16);
         frontier.iter_mut().for_each(|config| config.step = places[config.step as usize]);

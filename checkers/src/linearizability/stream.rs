@@ -443,6 +443,7 @@ impl<M: Model> KeyStream<M> {
         if outcome == Outcome::Fail {
             return;
         }
+
         let output = match outcome {
             Outcome::Ok(output) => Some(output),
             Outcome::Fail | Outcome::Unknown => None,
@@ -452,11 +453,13 @@ impl<M: Model> KeyStream<M> {
         if is_unknown && read_only {
             return;
         }
+
         let pending = self.search.frontier.slots.len();
         if pending == WORDS * 64 {
             self.state = StreamState::Lost(Limit::Pending(pending + 1));
             return;
         }
+
         let number = self.search.number(&|other| {
             let other = self.known.operation(other);
             other.input == operation.input && other.output == operation.output

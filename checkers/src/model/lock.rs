@@ -255,6 +255,7 @@ mod tests {
             ])
             .is_ok()
         );
+
         assert_eq!(run(&[acquired(1), (release(Some(1)), Some(Output::NotHeld))]), Err(1));
         assert_eq!(
             run(&[acquired(1), (release(Some(1)), Some(Output::Busy))]),
@@ -275,6 +276,7 @@ mod tests {
         assert_eq!(run(&[unknown.clone(), refused(5), released(5)]), Err(2));
         assert!(run(&[unknown.clone(), refused(5), released(4)]).is_ok());
         assert_eq!(run(&[acquired(3), released(3), unknown.clone(), released(3)]), Err(3));
+
         let anybody = (release(None), Some(Output::Released));
         assert!(run(&[unknown.clone(), anybody.clone(), acquired(1)]).is_ok());
         assert_eq!(

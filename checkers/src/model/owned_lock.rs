@@ -130,6 +130,7 @@ impl OwnedLock {
             Some(Output::Acquired(token)) => *token,
             Some(_) => return None,
         };
+
         let is_possible = match (told, holder.token) {
             (Some(told), Some(token)) => told == token,
             (Some(told), None) => state.next <= told.into(),
@@ -277,6 +278,7 @@ mod tests {
             ),
             Some(3)
         );
+
         assert_eq!(
             stops_at(lock, &[untold("a"), ("a", Action::Release, Some(Output::NotHeld))]),
             Some(1)
@@ -328,6 +330,7 @@ mod tests {
             ),
             None
         );
+
         assert_eq!(stops_at(lock, &[acquired("a", 3), acquired("a", 4)]), Some(1));
         assert_eq!(stops_at(lock, &[acquired("a", 3), released("a"), acquired("b", 3)]), Some(2));
         assert_eq!(stops_at(lock, &[acquired("a", u64::MAX), released("a"), untold("b")]), None);
@@ -339,6 +342,7 @@ mod tests {
             ),
             Some(4)
         );
+
         assert_eq!(
             stops_at(lock, &[maybe, released("a"), acquired("b", 0)]),
             Some(2),

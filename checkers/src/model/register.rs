@@ -161,6 +161,7 @@ mod tests {
         };
         let model = Register { initial: one.clone() };
         assert_eq!((read(&model, &one), read(&model, &None)), (Some(one.clone()), None));
+
         let model = Register::default();
         assert_eq!((read(&model, &one), read(&model, &None)), (None, Some(None)));
         let two = Bytes::from_static(b"2");

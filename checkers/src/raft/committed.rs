@@ -135,6 +135,7 @@ impl Committed {
                 format!("node {node} committed another entry at index {index}"),
             );
         };
+
         let (own_term, own_hash) =
             (mirror.log.term_at(index), mirror.log.hash_at(index).unwrap_or_default());
         let message = format!(
@@ -163,6 +164,7 @@ impl Committed {
                 format!("node {node} leads term {term} without index {index}"),
             );
         };
+
         let held = match mirror.log.slot(index) {
             Some(slot) => {
                 format!("its log has one of term {} (hash {:016x}) there", slot.term, slot.hash)

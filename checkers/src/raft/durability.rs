@@ -110,6 +110,7 @@ impl Mirror {
                 )
             }
         };
+
         let own = self.log.slot(index).map(|slot| slot.evidence(index));
         let durable = self.last_durable.map(|(by, what)| by.says(what));
         violation(
@@ -126,6 +127,7 @@ impl Mirror {
         if promised > term || promised == term && vote == Some(candidate) {
             return Ok(());
         }
+
         let held =
             vote.map_or_else(|| "no vote".to_owned(), |vote| format!("a vote for node {vote}"));
         let message = format!(
@@ -185,6 +187,7 @@ impl Mirror {
         {
             return Err(self.lost_vote(term, vote));
         }
+
         let promised = self.promised.taken_away.as_ref().unwrap_or(&self.promised.log);
         let certain = self
             .promised
@@ -233,6 +236,7 @@ impl Mirror {
                  index {certain}"
             )
         };
+
         violation(
             format!("node {node} recovered a log up to index {last}, {reason}"),
             self.disk_evidence(),
@@ -256,6 +260,7 @@ pub(super) fn judge_quorum(
         Voters::Unknown => return Ok(()),
         Voters::Sets(sets) => Some(sets),
     };
+
     if let Some(sets) = sets {
         let has_promised = |id: &&u64| {
             mirrors.iter().any(|mirror| mirror.id == **id && mirror.has_promised(term, index, hash))
@@ -271,6 +276,7 @@ pub(super) fn judge_quorum(
             Err(violation(message, committer.log.slot(index).map(|slot| slot.evidence(index))))
         });
     }
+
     let voters = mirrors.iter().filter(|mirror| mirror.voter).count();
     let holders = mirrors
         .iter()
@@ -303,6 +309,7 @@ fn no_quorum(
         ids(&holders),
         ids(&others)
     );
+
     let own = committer.log.slot(index).map(|slot| slot.evidence(index));
     violation(
         message,

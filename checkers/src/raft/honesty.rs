@@ -350,6 +350,7 @@ fn judge_refusal(mirror: &Mirror, from: u64, term: u64, what: &str, why: Refusal
         }
         Refusal::ForTheLeader => return Ok(()),
     };
+
     let message = format!("node {node} refuses `{what}` of term {term} from node {from}, {reason}");
     let elected = mirror
         .leads_now()

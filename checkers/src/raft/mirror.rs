@@ -215,6 +215,7 @@ impl Recovered {
                 None => break Log::ending_at(index, None),
             }
         };
+
         let known = last_index == 0
             || !newer.is_empty()
             || own.into_iter().any(|log| log.hash_at(last_index) == Some(last_hash));

@@ -268,6 +268,7 @@ impl RaftChecker {
         } else {
             Ok(())
         };
+
         if mirror.seen {
             mirror.promised.recovered = Some(OnDisk { log: recovered.log.clone(), term, vote });
             mirror.promised.pending_cuts = 0;
@@ -276,6 +277,7 @@ impl RaftChecker {
             mirror.promised.log = recovered.log.clone();
             (mirror.promised.term, mirror.promised.vote) = hard;
         }
+
         mirror.restart(now, term, vote, recovered.log);
         mirror.blind = false;
         verdict
@@ -376,11 +378,13 @@ impl RaftChecker {
         mirror.adopt_term(now, term)?;
         mirror.judge_commit(index)?;
         (mirror.commit, mirror.commit_term, mirror.commit_at) = (index, term, now.on(mirror.id));
+
         let mirror = &self.mirrors[slot];
         self.committed.judge(mirror, index)?;
         if !self.committed.extend(now, mirror, term, index) {
             return Ok(());
         }
+
         for leader in &self.mirrors {
             // After a late commit in an old term, the leaders of higher terms must have the entry
             // already.
@@ -388,6 +392,7 @@ impl RaftChecker {
                 self.committed.judge_leader(leader, led, elected)?;
             }
         }
+
         if self.judges_disks {
             durability::judge_quorum(&self.mirrors, mirror, &self.committed, term)
         } else {

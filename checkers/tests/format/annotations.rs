@@ -31,6 +31,7 @@ fn a_fault_lasts_until_it_is_taken_back() {
         ":f :start",
         ":f :start, :value {\"n1\" :started}",
     ]));
+
     let seen: Vec<_> = found
         .iter()
         .map(|one| (&*one.what, one.line, one.began_at, one.ended_at, one.undone_at))
@@ -43,6 +44,7 @@ fn a_fault_lasts_until_it_is_taken_back() {
             ("start", 6, 6, Some(7), None)
         ]
     );
+
     assert_eq!(
         found.iter().map(|one| one.lasts).collect::<Vec<_>>(),
         [true, true, false],

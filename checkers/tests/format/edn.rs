@@ -50,6 +50,7 @@ fn what_never_returned_or_ended_in_info_is_unknown_and_what_failed_did_not_happe
          {:process 6, :type :invoke, :f :cas, :value [nil 4]}",
     )
     .unwrap();
+
     let outcomes: Vec<_> =
         recorded.history.operations().iter().map(|operation| operation.outcome.clone()).collect();
     assert_eq!(outcomes, [Outcome::Unknown, Outcome::Fail, Outcome::Unknown]);
@@ -86,6 +87,7 @@ fn keys_stand_under_key_or_as_tuples() {
         {:process 0, :type :ok, :f :read, :value [\"y\" nil]}
         {:process 0, :type :invoke, :f :read, :key \"x\", :value nil}
         {:process 0, :type :ok, :f :read, :key \"x\", :value 2}";
+
     assert!(judge(&model, file));
     assert!(!judge(&model, &file.replace("[\"y\" nil]", "[\"x\" nil]")));
     let lists = "{:process 0, :type :invoke, :f :append, :value [7 1]}
@@ -95,6 +97,7 @@ fn keys_stand_under_key_or_as_tuples() {
         {:process 0, :type :invoke, :f :read, :value [7 nil]}
         {:process 0, :type :ok, :f :read, :value [7 [1]]}";
     assert!(judge(&AppendList, lists));
+
     let plain = "{:process 0, :type :invoke, :f :append, :value 1} {:process 0, :type :ok, :f :append, :value 1}
         {:process 0, :type :invoke, :f :append, :value 2} {:process 0, :type :ok, :f :append, :value 2}
         {:process 0, :type :invoke, :f :read} {:process 0, :type :ok, :f :read, :value [1 2]}";
@@ -110,6 +113,7 @@ fn queues_sets_locks_and_stores() {
              {{:process 0 :type :invoke :f :dequeue :value nil}} {{:process 0 :type :ok :f :dequeue :value {value}}}"
         )
     };
+
     assert!(
         judge(&Queue, &queue("5")) && !judge(&Queue, &queue("6")) && !judge(&Queue, &queue("nil"))
     );
@@ -120,6 +124,7 @@ fn queues_sets_locks_and_stores() {
         )
     };
     assert!(judge(&Set, &set("#{5}")) && judge(&Set, &set("[5]")) && !judge(&Set, &set("#{}")));
+
     let mutex = |f| {
         format!(
             "[{{:type :invoke, :f :acquire, :process 3, :time 3, :index 2}}
@@ -128,6 +133,7 @@ fn queues_sets_locks_and_stores() {
               {{:type :ok, :f :{f}, :process 4, :time 10, :index 5}}]"
         )
     };
+
     assert!(judge(&Lock, &mutex("release")) && !judge(&Lock, &mutex("acquire")), "a second holder");
     let store = |value| {
         format!(
@@ -163,6 +169,7 @@ fn times_of_two_processes_may_be_swapped_a_little_and_the_order_of_the_maps_coun
             began + 2_000_000,
         )
     };
+
     let register = Register::default();
     // The same check early and late in a run.
     for began in [0, 1_000_000_000_000] {
@@ -171,6 +178,7 @@ fn times_of_two_processes_may_be_swapped_a_little_and_the_order_of_the_maps_coun
             "the read began after the write, whatever the clock says"
         );
         assert!(!judge(&register, &file(1, -900_000_000, began)));
+
         let too_early = read(&register, &file(1, -1_000_000_000, began)).unwrap_err().to_string();
         let latest = began + 1_000_000;
         let expected = format!(
@@ -179,6 +187,7 @@ fn times_of_two_processes_may_be_swapped_a_little_and_the_order_of_the_maps_coun
             latest - 1_001_000_000
         );
         assert!(too_early.starts_with(&expected), "{too_early}");
+
         let backwards = read(&register, &file(0, 999_999, began)).unwrap_err().to_string();
         let expected = format!(
             "found `:time` {}, expected {latest}, when this process was last seen, or later",

@@ -22,6 +22,7 @@ fn events_stand_in_lines_in_an_array_or_over_several_lines() {
         (recorded.history.operations().len(), recorded.skipped, &*recorded.lines),
         (2, 1, &[1, 4][..])
     );
+
     for wrapped in [
         format!("[\n{}\n]\n", EVENTS.join(",\n")),
         format!("[{}]", EVENTS.join(", ")),
@@ -110,6 +111,7 @@ fn times_can_give_the_order() {
         r#"{"process":0,"type":"ok","f":"write","value":1,"time":14}"#,
     ]
     .join("\n");
+
     let register = Register::default();
     assert!(!judge(&register, &file), "by the lines, the read came first");
     let options = ReadOptions { order: Order::OfTimes, ..ReadOptions::default() };
@@ -121,6 +123,7 @@ fn times_can_give_the_order() {
         &register,
         &read(&file.replace("\"time\":10", "\"time\":14")).unwrap()[0].recorded
     ));
+
     let error = read(&file.replace(",\"time\":10", "")).unwrap_err().to_string();
     assert!(
         error.starts_with("file:3:1: found no `time`, expected a time in every map"),

@@ -64,6 +64,7 @@ fn gzip_that_is_damaged_or_too_large_and_other_archives_are_refused() {
             damaged.len()
         );
     }
+
     let large = refused(&gzip(&vec![b' '; 2 << 20]), 1 << 20);
     assert!(
         large.starts_with(
@@ -71,6 +72,7 @@ fn gzip_that_is_damaged_or_too_large_and_other_archives_are_refused() {
         ),
         "{large}"
     );
+
     let tar = gzip(&[&[b'x'; 257][..], b"ustar\x0000"].concat());
     for (bytes, name) in
         [(&b"\x28\xb5\x2f\xfd\x04"[..], "zstd"), (b"PK\x03\x04\x14", "zip"), (&tar, "tar")]

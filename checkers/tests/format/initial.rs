@@ -20,6 +20,7 @@ fn judged(model: &str, initial: Option<&str>, operations: &[&str]) -> Result<boo
             is_legal = matches!(runs[0].check(Limits::default(), &mut |_| {}), Verdict::Ok(_));
         },
     );
+
     match read {
         Ok(()) => Ok(is_legal),
         Err(ReadError::Model(unknown)) => Err(unknown),

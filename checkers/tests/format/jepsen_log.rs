@@ -61,6 +61,7 @@ fn a_failed_cas_saw_nothing_unless_that_is_assumed() {
         "the second one has an error instead of its value"
     );
     assert_eq!(outcomes(&matched)[0], Outcome::Ok(Output::Changed(false)));
+
     let with_error = matched.replace(":fail\t:cas\t[0 2]", ":fail\t:cas\t[0 2]\tno leader");
     let runs = read_all(&model, "log", with_error.as_bytes(), &options).unwrap();
     assert_eq!(runs[0].recorded.history.operations()[4].outcome, Outcome::Fail);
@@ -97,6 +98,7 @@ fn history_txt_is_the_log_without_its_prefix() {
         read(&CasRegister::default(), &text.replace('\t', "   ").replace('\n', "\r\n")).unwrap(),
         recorded
     );
+
     for (cut, message) in [
         ("6\t:o", "type :o, expected :invoke, :ok, :fail or :info"),
         ("6\t:ok\t:read", "the end of the line, expected a value: is the file cut off?"),
@@ -119,6 +121,7 @@ fn errors_are_free_text() {
              {front}1\t:ok\t:read\t{read}\n"
         )
     };
+
     let model = CasRegister::default();
     for front in ["", "2026-01-21 16:00:00,042{GMT}\tINFO\t[jepsen worker 3] jepsen.print: "] {
         for error in [

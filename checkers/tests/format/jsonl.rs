@@ -30,6 +30,7 @@ fn generated_files_are_read_with_their_witness() {
         invoked_at: 8,
         returned_at: 10,
     };
+
     assert_eq!(operations[3], expected);
     assert_eq!(operations[0].outcome, Outcome::Ok(Output::Value(None)), "empty is absent here");
     assert_eq!(operations[1].outcome, Outcome::Unknown);
@@ -94,6 +95,7 @@ fn every_model_has_a_spelling() {
             })
             .collect::<String>()
     };
+
     let list = |read| {
         file(&[
             (r#""f":"append","k":"l","a":1"#, ""),
@@ -101,10 +103,12 @@ fn every_model_has_a_spelling() {
             (r#""f":"read","k":"l""#, read),
         ])
     };
+
     assert!(
         judge(&append_list::AppendList, &list("[1,2]"))
             && !judge(&append_list::AppendList, &list("[2,1]"))
     );
+
     let set = |read| {
         file(&[
             (r#""f":"add","a":"x""#, "true"),
@@ -113,11 +117,13 @@ fn every_model_has_a_spelling() {
             (r#""f":"read""#, read),
         ])
     };
+
     assert!(judge(&set::Set, &set("[\"x\"]")) && !judge(&set::Set, &set("[]")));
     let counter = |read| {
         file(&[(r#""f":"add","a":-3"#, ""), (r#""f":"add","a":5"#, "2"), (r#""f":"read""#, read)])
     };
     assert!(judge(&counter::Counter, &counter("2")) && !judge(&counter::Counter, &counter("0")));
+
     let queue = |out| {
         file(&[
             (r#""f":"enqueue","a":"x""#, ""),
@@ -125,6 +131,7 @@ fn every_model_has_a_spelling() {
             (r#""f":"dequeue""#, out),
         ])
     };
+
     assert!(judge(&queue::Queue, &queue("null")) && !judge(&queue::Queue, &queue("\"x\"")));
     let lock = |out| {
         file(&[

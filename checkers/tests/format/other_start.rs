@@ -16,6 +16,7 @@ fn found(model: &str, initial: Option<&'static str>, operations: &[&str]) -> Opt
             rest.replace('\'', "\"")
         )
     };
+
     let text: String = operations.iter().enumerate().map(line).collect();
     let mut start = None;
     read_untyped(
@@ -32,6 +33,7 @@ fn found(model: &str, initial: Option<&'static str>, operations: &[&str]) -> Opt
         },
     )
     .expect("a history");
+
     start.map(|start| {
         format!(
             "{} {}",

@@ -59,6 +59,7 @@ fn what_is_quoted_commands_no_terminal() {
         message.starts_with(r"f:2:") && message.contains(r"unknown field `\u{1b}[31mzz`"),
         "{message}"
     );
+
     for name in ["\u{1b}]0;title\u{7}", "a\u{202e}b", "a\u{200b}b", "a\r"] {
         let message = refused(
             &Register::default(),
@@ -324,6 +325,7 @@ fn maps_of_edn() {
             "{second}"
         );
     }
+
     let open = format!("[{invoke}");
     assert_eq!(
         refused(&CasRegister::default(), &open),
@@ -334,11 +336,13 @@ fn maps_of_edn() {
         refused(&CasRegister::default(), &format!("{open}] 7")),
         "f:2:3: found `7` after the end of the history, expected nothing more"
     );
+
     let deep = format!("{{:process {}", "[".repeat(100_000));
     assert_eq!(
         refused(&CasRegister::default(), &deep),
         "f:1:75: found forms nested too deep, expected at most 64 levels"
     );
+
     let discarded = format!("{invoke}{}", "#_[".repeat(100_000));
     assert!(refused(&CasRegister::default(), &discarded).contains("found forms nested too deep"));
     let keyed = "{:process 0, :type :invoke, :f :read, :value [1 nil]} {:process 0, :type :ok, :f \

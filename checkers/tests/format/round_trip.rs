@@ -28,6 +28,7 @@ where
         let returned_at = if outcome == Outcome::Unknown { 2 * id } else { 2 * id + 1 };
         Operation { id: id ^ 1, client: id % 3, input, outcome, invoked_at: 2 * id, returned_at }
     };
+
     let operations: Vec<_> = (0..).zip(calls).map(operation).collect();
     let witness: Vec<_> = operations
         .iter()
@@ -117,6 +118,7 @@ proptest! {
                 3 => kv::Input::Cas { key, expected, value: some },
                 _ => kv::Input::Delete { key },
             }
+
         }),
         |input| some_bytes().prop_map(move |value| match input {
             kv::Input::Get { .. } => kv::Output::Value(value),

@@ -24,6 +24,7 @@ fn a_console_log_has_all_tests_of_a_command() {
         ];
         lines.map(|line| log(&format!("jepsen.print {line}"))).concat()
     };
+
     let begins = log("jepsen.core Running test:");
     let ends = log("jepsen.core Run complete, writing")
         + &log("jepsen.core Analyzing...")
@@ -35,6 +36,7 @@ fn a_console_log_has_all_tests_of_a_command() {
         [true, true]
     );
     assert_eq!(verdicts(&[run("nil"), ends.clone(), run("1"), ends].concat()), [true, false]);
+
     let two = [begins.clone(), run("nil"), begins, run("nil")].concat();
     let error = read(&Register::default(), &two).unwrap_err().to_string();
     assert_eq!(error, "file:7:1: found 2 runs, the last of which begins here, expected one");
@@ -53,11 +55,13 @@ fn joined_files_are_several_runs() {
         verdicts(&format!("[{}]\n[] ({})", run("nil"), run("1")).replace(":index", ":number")),
         [true, false]
     );
+
     let jsonl = r#"{"meta":{"ops":2}}
 {"i":0,"c":0,"f":"read","t0":0,"t1":1,"out":null}
 {"i":1,"c":0,"f":"write","a":1,"t0":2,"t1":3}
 "#;
     assert_eq!(verdicts(&jsonl.repeat(2)), [true, true]);
+
     let cut: String =
         jsonl.lines().take(2).chain(jsonl.lines()).map(|line| format!("{line}\n")).collect();
     let error = read(&Register::default(), &cut).unwrap_err().to_string();
@@ -82,6 +86,7 @@ fn by_their_times_the_joined_files_of_clients_are_one_run() {
         );
         read_all(&Register::default(), "file", text.as_bytes(), &options).expect("a history").len()
     };
+
     let joined = [
         (0, "invoke", "write", 1, 0),
         (0, "ok", "write", 2, 1),
@@ -100,6 +105,7 @@ fn by_their_times_the_joined_files_of_clients_are_one_run() {
         2,
         "all clients share one count"
     );
+
     let renumbered =
         [(0, "invoke", "write", 1, 0), (0, "info", "write", 2, 1), (2, "invoke", "write", 3, 2)];
     assert_eq!(runs(&[&renumbered[..], &joined[2..]].concat()), 1);

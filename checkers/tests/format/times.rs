@@ -68,6 +68,7 @@ fn errors_have_the_times_of_the_file() {
         refused(&overlapping.replace("2.25", "0.25")),
         "file:1:1: found `t1` 0.25, expected `t0`, 0.5, or later"
     );
+
     for time in ["\"noon\"", "\"2026-13-01T00:00:00Z\"", "1e99", "true"] {
         let error = refused(&overlapping.replace("1.5", time));
         assert!(

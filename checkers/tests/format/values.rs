@@ -103,10 +103,12 @@ fn a_pair_has_a_key_if_reads_have_one() {
             ("read", "[:x nil]", seen),
         ])
     };
+
     assert!(
         judge(&Register::default(), &keyed("[:x [1 2]]"))
             && !judge(&Register::default(), &keyed("[:x 3]"))
     );
+
     let mixed = edn(&[
         ("read", "nil", "nil"),
         ("write", "[:x 1]", "nil"),

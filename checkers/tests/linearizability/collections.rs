@@ -88,6 +88,7 @@ fn of_two_dequeues_of_one_value_the_second_to_return_is_blamed() {
         invoked_at,
         returned_at,
     };
+
     let operations = [
         operation(1, enqueue("a"), (0, 1)),
         operation(2, dequeued(Some("a")), (2, 8)),
@@ -160,6 +161,7 @@ fn calls_of_sets(key: &Bytes) -> Vec<(set::Input, Outcome<set::Output>)> {
         add(Action::Remove { element: element.clone() }, &changed, true);
         add(Action::Contains { element }, &[true, false].map(Output::Contains), false);
     }
+
     let seen = [&[][..], &["a"], &["b"], &["a", "b"]];
     add(
         Action::Read,

@@ -40,6 +40,7 @@ fn calls_on(key: &str) -> Vec<Call> {
         Input::Delete { key: key.clone() },
         &[Output::Changed(true), Output::Changed(false), Output::Done],
     );
+
     for value in VALUES.map(bytes) {
         add(Input::Put { key: key.clone(), value: value.clone() }, &[Output::Done]);
         add(Input::Append { key: key.clone(), value: value.clone() }, &[Output::Done]);
@@ -175,6 +176,7 @@ fn exchanged(calls: &[Call]) -> Vec<usize> {
         }
         call
     };
+
     // The value of a failed put does not matter, so the list contains only one failed put.
     let find = |(place, call): (usize, &Call)| {
         calls.iter().position(|other| *other == exchange(call)).unwrap_or(place)

@@ -50,6 +50,7 @@ fn in_turn<M: Model>(
         invoked_at: 10 * id,
         returned_at: 10 * id + 5,
     };
+
     let operations: Vec<_> = (0..).zip(calls).map(operation).collect();
     let (_, explanation) = explained(model, &operations).expect("it is illegal");
     assert!(explanation.core.is_minimal);
@@ -235,6 +236,7 @@ fn cores_of<O: Object>(
         let core = &explanation.core.operations;
         assert!(explanation.core.is_minimal && core.contains(&illegal.operation));
         assert_eq!(flaw(&mut twin, &prefix, core), None, "{core:?}\n{prefix:#?}");
+
         let answered =
             prefix.iter().filter(|op| illegal.prefix.contains(&op.id) && !core.contains(&op.id));
         for more in answered {
@@ -243,6 +245,7 @@ fn cores_of<O: Object>(
                 "{core:?}, {more:?}"
             );
         }
+
         assert!(
             flaw(&mut twin, &prefix, &core[1..]).is_some()
                 && flaw(&mut twin, &prefix, &core[..core.len() - 1]).is_some()
@@ -267,6 +270,7 @@ fn order_is_one<O: Object>(
         Operation { invoked_at: place, returned_at: place, outcome, ..op.clone() }
     });
     assert!(twin.is_linearizable(&one_by_one.collect::<Vec<_>>()), "{order:?}\n{prefix:#?}");
+
     for op in prefix.iter().filter(|op| had_returned(op)) {
         let ahead = order.iter().take_while(|id| **id != op.id);
         assert!(ahead.clone().count() < order.len(), "{op:?} is missing in {order:?}");
@@ -315,6 +319,7 @@ fn a_stale_read_among_a_hundred_thousand_operations_is_explained_by_a_few() {
         } else {
             (Action::Read, Output::Value(value.clone()))
         };
+
         let (invoked_at, returned_at) =
             (10 * id - random.below(5).min(id), 10 * id + random.below(50));
         operations.push(Operation {
@@ -326,6 +331,7 @@ fn a_stale_read_among_a_hundred_thousand_operations_is_explained_by_a_few() {
             returned_at,
         });
     }
+
     // The value of the stale read was written early.
     operations[1000].input.action = Action::Write { value: bytes("1000") };
     operations[1000].outcome = Outcome::Ok(Output::Done);
@@ -335,6 +341,7 @@ fn a_stale_read_among_a_hundred_thousand_operations_is_explained_by_a_few() {
             _ => break,
         }
     }
+
     let (_, explanation) =
         explained(&register::Register::default(), &operations).expect("it is illegal");
     assert_eq!((explanation.operation, explanation.core.is_minimal), (COUNT - 100, true));
@@ -360,6 +367,7 @@ fn beyond_the_limits_the_core_is_not_called_minimal() {
         invoked_at: 10 * id,
         returned_at: 10 * id + 5,
     };
+
     let write = |id: u64| call(id, Action::Write { value: bytes(&id.to_string()) }, Output::Done);
     let read = call(9, Action::Read, Output::Value(Some(bytes("1"))));
     let history =

@@ -132,6 +132,7 @@ pub fn small(random: &mut Random) -> Vec<Op> {
     let mut drawn: Vec<_> =
         (0..count).map(|id| small_operation(random, id, span, &mix, is_unique)).collect();
     drawn.sort_by_key(|(point, operation)| (*point, operation.id));
+
     let mut store = Store::default();
     for (point, operation) in &mut drawn {
         let has_effect = operation.outcome != Outcome::Fail && *point != u64::MAX;
@@ -140,6 +141,7 @@ pub fn small(random: &mut Random) -> Vec<Op> {
             *output = answer;
         }
     }
+
     let mut operations: Vec<_> = drawn.into_iter().map(|(_, operation)| operation).collect();
     if random.below(3) != 0 {
         change_an_answer(random, &mut operations);

@@ -49,6 +49,7 @@ where
                 });
             }
         }
+
         operations.iter_mut().for_each(|one| {
             (one.invoked_at, one.returned_at) = (one.invoked_at + 10, one.returned_at + 10)
         });
@@ -60,6 +61,7 @@ where
             let found = check_by(algorithm, &begun, &short, Limits::default());
             assert_same(found.as_ref(), &expected, &short);
         }
+
         let found = check(&begun, &short, Limits::default());
         assert_same(Some(&found), &expected, &short);
         evidence_holds(&begun, &short, &found);

@@ -187,6 +187,7 @@ pub fn judge_long() {
                 returned_at,
             });
         }
+
         let outcome = Outcome::Ok(Output::Value(last));
         let (invoked_at, returned_at) = (30 * round + 20, 30 * round + 25);
         operations.push(Op {
@@ -198,6 +199,7 @@ pub fn judge_long() {
             returned_at,
         });
     }
+
     let idle =
         Input::Cas { key: bytes("x"), expected: Some(bytes("never written")), value: bytes("") };
     operations.push(Op {
@@ -208,6 +210,7 @@ pub fn judge_long() {
         invoked_at: 0,
         returned_at: 0,
     });
+
     let history = History::new(operations).expect("it is well-formed");
     let verdict = check_by(Algorithm::ConfigurationSets, &Kv, &history, Limits::default());
     assert!(matches!(verdict, Some(Verdict::Ok(_))), "{verdict:?}");

@@ -121,6 +121,7 @@ fn a_put_of_the_value_that_is_there_hides_an_append() {
         invoked_at,
         returned_at,
     };
+
     let [key, b] = ["x", "b"].map(bytes);
     let write = || Input::Put { key: key.clone(), value: b.clone() };
     let append = Input::Append { key: key.clone(), value: bytes("a") };
@@ -221,6 +222,7 @@ fn the_elements_of_a_collection_count_as_memory() {
             returned_at: 2 * id + 1,
         }
     };
+
     let history = History::new((0..1_100).map(enqueue).collect()).expect("it is well-formed");
     let limits = Limits { memory_bytes: 1 << 20, ..Limits::default() };
     let expected = Verdict::Unknown { key: bytes("q"), limit: Limit::Memory(1 << 20) };

@@ -289,6 +289,7 @@ fn queues_by_hand() {
         dequeue(Some("2")),
         dequeue(None)
     ]));
+
     assert!(!judge(&[enqueue("1"), enqueue("2"), dequeue(Some("2"))]), "not the oldest");
     assert!(!judge(&[enqueue("1"), dequeue(Some("1")), dequeue(Some("1"))]), "twice");
     assert!(!judge(&[enqueue("1"), dequeue(None)]), "lost");
@@ -328,6 +329,7 @@ fn locks_by_hand() {
         "it did, and somebody found out its token"
     );
     assert!(!judge(&[maybe.clone(), release(4), acquire(4)]));
+
     let not_held =
         |token| (input(Action::Release { token: Some(token) }), Outcome::Ok(Output::NotHeld));
     assert!(judge(&[maybe, not_held(4), release(4)]), "the acquire may come between");

@@ -68,6 +68,7 @@ fn every_bug_is_caught() {
             _ => true,
         }
     };
+
     // A bug is planted in one thread. The threads take turns with the list, because some bugs take
     // longer than others.
     let workers = std::thread::available_parallelism().map_or(1, usize::from);

@@ -47,6 +47,7 @@ pub fn compare_random(seed: u64, histories: u64) {
             assert_minimal(&mut twin, &operations, &illegal);
         }
     }
+
     assert!(unique > histories / 4, "only {unique} of {histories} were judged by unique values");
     assert!(
         (histories / 5..histories * 4 / 5).contains(&legal),
@@ -78,6 +79,7 @@ pub fn assert_explains(operations: &[Op], orders: &BTreeMap<Bytes, Vec<u64>>) {
             );
         }
     }
+
     for op in operations.iter().filter(|op| matches!(op.outcome, Outcome::Ok(_))) {
         let order = &orders[&*Kv.partition_key(&op.input)];
         assert_eq!(

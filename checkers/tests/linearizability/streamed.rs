@@ -79,11 +79,13 @@ pub fn compare_streams(histories: u64) {
             );
             assert_eq!(stream.clone().verdict(), stream.verdict());
         }
+
         assert_eq!(
             (stream.in_flight(), stream.waiting()),
             (0, 0),
             "at a quiet point nothing waits"
         );
+
         // Later events must not make the history legal again, or move the blame to another
         // operation.
         match (stream.verdict(), super::verdict(&operations)) {

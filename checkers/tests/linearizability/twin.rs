@@ -36,6 +36,7 @@ impl<O: Object> Twin<O> {
         self.after.resize_with(subsets.max(self.after.len()), Vec::new);
         self.after[..subsets].iter_mut().for_each(Vec::clear);
         self.after[0].push(Default::default());
+
         for subset in 0..subsets {
             if self.after[subset].is_empty() {
                 continue;

@@ -36,6 +36,7 @@ pub fn compare_wide(histories: u64) {
         assert_eq!(found, Some(expected), "{verdict:?}\n{history:#?}");
         legal += u64::from(expected);
     }
+
     assert!(
         (histories / 5..histories * 4 / 5).contains(&legal),
         "one-sided: {legal} of {histories} are linearizable"

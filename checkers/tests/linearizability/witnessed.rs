@@ -56,12 +56,14 @@ pub fn compare_witnesses(histories: u64) {
             }
             assert!(verify_witness(&Kv, &history, &log).is_some(), "{log:?}\n{operations:#?}");
         }
+
         // Any other order, sometimes with missing positions.
         for (position, operation) in positions.iter_mut().zip(&operations) {
             if random.below(3) == 0 && operation.outcome != Outcome::Fail {
                 *position = (random.below(8) != 0).then(|| random.below(operations.len() as u64));
             }
         }
+
         let believed = verify_witness(&Kv, &history, &positions);
         verdicts[usize::from(believed.is_some())] += 1;
         if let Some(orders) = believed {

@@ -30,6 +30,7 @@ fn an_acknowledgement_of_what_replaced_the_durable_entry() {
     let promised = story.hash_at(2, 1);
     story.truncate(2, 0);
     story.ok(Observation::Term { node: 2, term: 3 });
+
     let appended = story.append(2, 3);
     let own = story.hash_at(2, 1);
     let ack = Observation::AckSent { node: 2, term: 3, index: 1 };
@@ -38,6 +39,7 @@ fn an_acknowledgement_of_what_replaced_the_durable_entry() {
          disk has promised hash {promised:016x}"
     );
     story.clone().breaks(ack, AcknowledgedDurable, &message, &[durable, appended]);
+
     // An acknowledgement on its way to the leader of term 1 refers to the old entry.
     story.ok(Observation::AckSent { node: 2, term: 1, index: 1 });
     story.sync_cut(2, 0);
@@ -96,6 +98,7 @@ fn a_commit_without_a_durable_quorum() {
     let appended = story.append_durably(1, 1);
     let own_vote = appended - 10;
     story.follow(2, 1, 1);
+
     let (term, hash) = story.log(1)[0];
     story.ok(Observation::Append { node: 3, index: 1, term, hash });
     let commit = Observation::Commit { node: 1, term: 1, index: 1 };
@@ -103,6 +106,7 @@ fn a_commit_without_a_durable_quorum() {
         "node 1 committed index 1 (hash {hash:016x}) in term 1, but only the disks of nodes [1, 2] \
          have promised it, not those of [3, 4, 5]"
     );
+
     // Of the nodes without the entry, only node 3 has promised anything so far: its vote.
     story.clone().breaks(commit, AcknowledgedDurable, &message, &[own_vote + 7, appended]);
     story.ok(Observation::DurableAppend { node: 3, index: 1, term, hash });
@@ -133,6 +137,7 @@ fn a_commit_needs_a_quorum_of_each_set_of_voters() {
     story.checker.know_voters(1, vec![vec![1, 2, 3], vec![3, 4, 5]]);
     story.follow(2, 1, 1);
     assert!(story.clone().checker.observe(99, 0, &commit).is_err(), "only one set has promised it");
+
     let mut doubted = story.clone();
     doubted.checker.doubt_voters(1);
     doubted.ok(commit);

@@ -83,15 +83,18 @@ fn who_asks_for_votes_names_the_end_of_its_log() {
         last_term,
         last_index,
     };
+
     story.is_true(pre_vote(1));
     let message = "node 2 asks for votes with a log that ends at index 2 of term 1, and its log \
                    ended at index 1 of term 1";
     story.is_false(pre_vote(2), LeaderCompleteness, message, &[first]);
     story.ok(candidate(2, 2));
+
     // The request waits for the disk. The candidate has lost the election meanwhile, and follows
     // the leader.
     story.append(2, 2);
     story.is_true(vote(1, 1));
+
     let message = "node 2 asks for votes with a log that ends at index 1 of term 2, and its log \
                    ended at index 1 of term 1";
     story.is_false(vote(2, 1), LeaderCompleteness, message, &[first]);
@@ -105,11 +108,13 @@ fn a_vote_goes_to_a_log_that_misses_nothing() {
     story.append(3, 1);
     story.ok(candidate(2, 2));
     story.vote(1, 2, 2);
+
     let decided = story.vote(3, 2, 2);
     // The voter's log may grow while its vote waits for the disk.
     story.append(1, 1);
     story.append(1, 2);
     story.is_true(Claim::VoteGranted { node: 1, to: 2, term: 2 });
+
     let message = "node 3 votes for node 2 in term 2, whose log ends at index 1 of term 1, and its \
                    own log reached index 2 of term 1 already";
     story.is_false(
@@ -171,10 +176,12 @@ fn logs_differ_where_a_follower_says_so() {
         hint_term,
         hint_index,
     };
+
     story.is_true(differs(0, 0));
     story.is_true(differs(1, 1));
     let message = "node 3 names index 1 of term 2 as an entry of its log, and has no such entry";
     story.is_false(differs(2, 1), Liveness, message, &[own]);
+
     let message = "node 3 names index 2 of term 1 as an entry of its log, and has no such entry";
     story.is_false(differs(1, 2), Liveness, message, &[]);
     story.truncate(3, 0);
@@ -261,6 +268,7 @@ fn a_repaired_log_is_judged_again() {
         vote: Some(1),
         last_index: 3,
     });
+
     let pre_vote = |last_index| Claim::PreVoteRequest { node: 3, to: 1, last_term: 1, last_index };
     story.is_true(pre_vote(9));
     let mut last = 0;
@@ -269,6 +277,7 @@ fn a_repaired_log_is_judged_again() {
         last = story.ok(Observation::Repaired { node: 3, index, term: 1, hash });
     }
     story.is_true(pre_vote(3));
+
     let message = "node 3 asks for votes with a log that ends at index 9 of term 1, and its log \
                    ended at index 3 of term 1";
     story.is_false(pre_vote(9), LeaderCompleteness, message, &[last]);

@@ -95,6 +95,7 @@ fn a_cut_below_the_commit_index() {
         violation.evidence[0].what.contains(&format!("{:016x}", first.1)),
         "the entry that is the last now"
     );
+
     let appended = violation.evidence[0].event;
     story.breaks(
         Observation::Truncate { node: 3, last_index: 1 },
@@ -131,6 +132,7 @@ fn an_applied_index_beyond_the_commit_index() {
     for index in 1..=3 {
         story.ok(Observation::Apply { node: 1, index, digest: index });
     }
+
     let message = "node 1 applied index 4, and has committed up to index 3 only";
     story.breaks(
         Observation::Apply { node: 1, index: 4, digest: 4 },

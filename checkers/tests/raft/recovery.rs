@@ -141,17 +141,20 @@ fn a_crash_amid_a_conflict() {
     for _ in 0..4 {
         story.append(2, 1);
     }
+
     let durable = story.sync(2);
     let old = story.log(2).clone();
     story.ok(Observation::Term { node: 2, term: 2 });
     story.truncate(2, 2);
     story.append(2, 2);
     story.append(2, 2);
+
     let middle = story.log(2).clone();
     story.truncate(2, 3);
     story.append(2, 3);
     let new = story.log(2).clone();
     story.ok(Observation::Stopped { node: 2 });
+
     let started = |log: &[(u64, u64)]| Observation::Started {
         node: 2,
         boot: 2,
@@ -160,6 +163,7 @@ fn a_crash_amid_a_conflict() {
         last_index: log.len() as u64,
         last_hash: log.last().map_or(0, |last| last.1),
     };
+
     for log in [&old[..], &old[..2], &middle[..3], &middle[..], &new[..]] {
         story.clone().ok(started(log));
     }
@@ -178,11 +182,13 @@ fn a_cut_that_is_durable_makes_what_follows_certain() {
         story.append(2, 1);
     }
     story.sync(2);
+
     let old = story.hash_at(2, 3);
     story.truncate(2, 1);
     story.sync_cut(2, 1);
     story.append(2, 2);
     story.append(2, 2);
+
     let durable = story.sync(2);
     let new = story.hash_at(2, 3);
     story.ok(Observation::Stopped { node: 2 });
@@ -190,6 +196,7 @@ fn a_cut_that_is_durable_makes_what_follows_certain() {
     let message =
         "node 2 recovered a log up to index 2, its disk had promised it up to index 3 of term 2";
     story.clone().breaks(lost, AcknowledgedDurable, message, &[durable]);
+
     // The old tail reappears after the cut.
     let resurrected = Observation::Started {
         node: 2,
@@ -199,6 +206,7 @@ fn a_cut_that_is_durable_makes_what_follows_certain() {
         last_index: 3,
         last_hash: old,
     };
+
     let message = format!(
         "node 2 recovered a log up to index 3, which has hash {old:016x} at index 3, and its disk \
          had promised hash {new:016x}"
@@ -236,6 +244,7 @@ fn logs_from_before_the_first_observation() {
         event += 1;
         checker.observe(event, 0, &observation)
     };
+
     for node in 1..=3 {
         let started = Observation::Started {
             node,
@@ -247,6 +256,7 @@ fn logs_from_before_the_first_observation() {
         };
         assert_eq!(observe(started), Ok(()));
     }
+
     let hash = 0xbb;
     for node in 1..=3 {
         assert_eq!(observe(Observation::Append { node, index: 101, term: 7, hash }), Ok(()));
@@ -254,10 +264,12 @@ fn logs_from_before_the_first_observation() {
         assert_eq!(observe(Observation::AckSent { node, term: 7, index: 101 }), Ok(()));
         assert_eq!(observe(Observation::AckSent { node, term: 7, index: 50 }), Ok(()));
     }
+
     for node in 1..=3 {
         assert_eq!(observe(Observation::Commit { node, term: 7, index: 99 }), Ok(()));
         assert_eq!(observe(Observation::Commit { node, term: 7, index: 101 }), Ok(()));
     }
+
     let stopped = Observation::Started {
         node: 2,
         boot: 10,
@@ -282,6 +294,7 @@ fn promised_entries_may_give_way_to_committed_ones_only() {
     story.elect(1, 2, &[2]);
     story.append_durably(1, 2);
     story.follow(2, 1, 2);
+
     let last_hash = story.hash_at(1, 1);
     let started =
         Observation::Started { node: 3, boot: 2, term: 1, vote: Some(3), last_index: 1, last_hash };

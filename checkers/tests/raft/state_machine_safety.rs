@@ -12,6 +12,7 @@ fn two_nodes_commit_different_entries() {
     for _ in 0..3 {
         story.append_durably(1, 1);
     }
+
     for node in [2, 3] {
         story.follow(node, 1, 1);
     }
@@ -19,6 +20,7 @@ fn two_nodes_commit_different_entries() {
     let hash = story.hash_at(1, 2);
     let (_, shared) = story.log(1)[0];
     story.ok(Observation::Append { node: 4, index: 1, term: 1, hash: shared });
+
     let own = story.ok(Observation::Append { node: 4, index: 2, term: 2, hash: 0xbad });
     story.ok(Observation::Append { node: 4, index: 3, term: 2, hash: 0xbad2 });
     let message = format!(

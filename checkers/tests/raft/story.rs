@@ -42,6 +42,7 @@ impl Story {
             logs: BTreeMap::new(),
             durable: BTreeMap::new(),
         };
+
         for node in ids {
             story.ok(Observation::Started {
                 node,

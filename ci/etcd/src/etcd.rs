@@ -136,6 +136,7 @@ pub async fn start(place: &Path, members: usize) -> Result<(Processes, Client)> 
         of_peers.iter().enumerate().map(|(at, peer)| format!("n{at}=http://{peer}")),
     )
     .join(",");
+
     for (at, (client, peer)) in of_clients.iter().zip(of_peers).enumerate() {
         let (client, peer, mut command) =
             (format!("http://{client}"), format!("http://{peer}"), Command::new("etcd"));
@@ -151,6 +152,7 @@ pub async fn start(place: &Path, members: usize) -> Result<(Processes, Client)> 
             })?,
         );
     }
+
     for address in of_clients.iter().cycle().take(300) {
         tokio::time::sleep(Duration::from_millis(100)).await;
         if leads(address).await.unwrap_or(false) {

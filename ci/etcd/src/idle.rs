@@ -26,6 +26,7 @@ pub async fn measure(place: &Path) -> Result<()> {
         "| writers | pause | process | CPU time of a put | beside the watchers | of that |\n|{}",
         " --- |".repeat(6)
     );
+
     for (writers, pause) in
         [(16, 0), (1, 0), (1, 5), (1, 30)].map(|(writers, ms)| (writers, Duration::from_millis(ms)))
     {
@@ -85,6 +86,7 @@ async fn costs_ns(
         }
         Result::Ok(puts)
     };
+
     let writers = JoinSet::from_iter((0..writers).zip(std::iter::repeat(store.clone())).map(write));
     let puts = writers.join_all().await.into_iter().sum::<Result<u128>>()?;
     processes

@@ -49,6 +49,7 @@ pub fn beside_a_file(place: &Path) -> Result<()> {
             };
             let mut read_log =
                 || Ok(log.reader().try_for_each(|record| black_box(record).map(drop))?);
+
             // Both are read from the page cache.
             read_file().and(read_log())?;
             figures.extend([(
@@ -60,6 +61,7 @@ pub fn beside_a_file(place: &Path) -> Result<()> {
             log.remove()?;
             fs::remove_file(path)?;
         }
+
         let [written, appended, read, iterated] = <[_; 4]>::from(figures).map(median);
         let (of_writes, of_reads) = (appended * 100 / written, iterated * 100 / read);
         println!("| {count} | {written} MiB/s | {of_writes} % | {read} MiB/s | {of_reads} % |");
@@ -79,6 +81,7 @@ pub async fn by_size(place: &Path) -> Result<()> {
         "| records | appends | a read | memory | start after a kill |\n\
          | --- | --- | --- | --- | --- |"
     );
+
     let (address, mut count) = (free_addresses(1)?.swap_remove(0), 0);
     let (mut member, client) = start("commit-log", place, &address).await?;
     let log = DistributedLog::over(client);
@@ -122,6 +125,7 @@ pub async fn space(place: &Path) -> Result<()> {
     let leader = CommitLog::builder(&folder)?.start().await?;
     let log = DistributedLog::at(&leader)?;
     log.retain(Some(64 << 20)).await?;
+
     let append = async |mib| {
         for _ in 0..4 * mib {
             log.append_batch(&BATCH).await?;
@@ -146,6 +150,7 @@ pub async fn space(place: &Path) -> Result<()> {
                 .await?,
         )
     };
+
     let mut work =
         std::pin::pin!(async { append(512).await.and(tokio::try_join!(append(512), copy)) });
     while tokio::time::timeout(Duration::from_millis(5), &mut work)

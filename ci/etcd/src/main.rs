@@ -63,6 +63,7 @@ async fn main() -> Result<()> {
         }
         _ => drop(std::fs::remove_dir_all(&place)),
     }
+
     let measured = match arguments[..] {
         [] => speed::of_the_handle(&place).await,
         ["steady"] => steady::measure(&place).await,

@@ -112,6 +112,7 @@ async fn per_second(store: &Store, keys: u64, calls: u64, are_puts: bool) -> Res
             Result::Ok(())
         }
     };
+
     JoinSet::from_iter((0..CALLERS).map(call))
         .join_all()
         .await

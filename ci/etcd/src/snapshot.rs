@@ -27,11 +27,13 @@ pub async fn measure(place: &Path) -> Result<()> {
             Result::Ok(())
         }
     };
+
     JoinSet::from_iter((0..CALLERS).map(fill))
         .join_all()
         .await
         .into_iter()
         .collect::<Result<()>>()?;
+
     let most = |field| {
         members.0.iter().try_fold(0, |most, member| Result::Ok(mib_of(member, field)?.max(most)))
     };
@@ -40,6 +42,7 @@ pub async fn measure(place: &Path) -> Result<()> {
         "| snapshot at the leader | elections | memory before | peak so far |\n\
          | --- | --- | --- | --- |"
     );
+
     for _ in 0..5 {
         let (before, memory, began) = (leader().await?, most("VmRSS:")?, Instant::now());
         client.snapshot(before.id).await?;

@@ -150,10 +150,12 @@ async fn measure(
             Result::Ok(latencies)
         })
     };
+
     let mut latencies = Vec::new();
     for caller in Vec::from_iter((0..callers).map(call)) {
         latencies.extend(caller.await??);
     }
+
     let mut count = latencies.len() as u64;
     if let Some(mut watchers) = watchers {
         // The time ends when each watcher has each event.
@@ -163,6 +165,7 @@ async fn measure(
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
     }
+
     let per_second = u128::from(count) * 1_000_000 / began.elapsed().as_micros();
     let costs_ns = layers_ns(members)?
         .into_iter()
@@ -186,6 +189,7 @@ async fn compare(systems: &[System], rows: &[(Work, u64)]) -> Result<()> {
          {layers} |"
     );
     println!("|{}", " --- |".repeat(6 + LAYERS.len()));
+
     for &(work, callers) in rows {
         let mut turns = vec![Vec::new(); systems.len()];
         for _ in 0..ROUNDS {
@@ -193,6 +197,7 @@ async fn compare(systems: &[System], rows: &[(Work, u64)]) -> Result<()> {
                 turns.push(measure(system, work, callers).await?);
             }
         }
+
         let figure = |system: usize, at: usize| {
             median(turns[system].iter().map(|figures| figures[at]).collect())
         };

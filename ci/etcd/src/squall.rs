@@ -67,6 +67,7 @@ pub async fn start(place: &Path, machine: &str, has_tls: bool) -> Result<(Proces
         fs::write(place.join("member.pem"), of_member.signed_by(&key, &authority)?.pem())?;
         fs::write(place.join("member.key"), key.serialize_pem())?;
     }
+
     let (addresses, mut processes) = (free_addresses(3)?, Processes(Vec::new()));
     for (at, address) in addresses.iter().enumerate() {
         let mut command = Command::new(std::env::current_exe()?);
@@ -78,6 +79,7 @@ pub async fn start(place: &Path, machine: &str, has_tls: bool) -> Result<(Proces
                 .spawn()?,
         );
     }
+
     let native = Native::without_disk;
     let env = tls(place)?.map_or_else(
         || Standard::new(native(), Tcp::default()),

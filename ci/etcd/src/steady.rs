@@ -20,6 +20,7 @@ pub async fn measure(place: &Path) -> Result<()> {
         "| system | median | 99th percentile | 99.9th | most memory of a member |\n|{}",
         " --- |".repeat(5)
     );
+
     let (members, client) = etcd::start(&place.join("etcd"), 3).await?;
     load("etcd", members, Client::Etcd(client)).await?;
     let snapshots = std::fs::read_dir(place.join("etcd/0/member/snap"))?.flatten();
@@ -27,6 +28,7 @@ pub async fn measure(place: &Path) -> Result<()> {
         snapshots.filter(|file| file.path().extension().is_some_and(|it| it == "snap")).count() > 0,
         "etcd took no snapshot"
     );
+
     for (name, machine) in [("the handle", "map"), ("the object store", "objects")] {
         let (members, client) = squall::start(&place.join(machine), machine, false).await?;
         let puts = if machine == "map" {
@@ -60,6 +62,7 @@ async fn load(name: &str, members: Processes, client: Client) -> Result<Processe
         }
         Result::Ok(latencies)
     };
+
     let writers = JoinSet::from_iter((0..WRITERS).zip(std::iter::repeat(client)).map(write));
     let mut latencies = writers.join_all().await.into_iter().collect::<Result<Vec<_>>>()?.concat();
     latencies.sort_unstable();

@@ -62,6 +62,7 @@ async fn main() -> Outcome {
             format!("keys/{role}.key"),
         )
     };
+
     match Vec::from_iter(words.iter().map(String::as_str))[..] {
         ["counter", "-", members] => {
             let network =

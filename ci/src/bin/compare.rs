@@ -77,6 +77,7 @@ fn options(mut arguments: impl Iterator<Item = String>) -> Result<Options, Strin
             unknown => return Err(format!("found `{unknown}`\n{USAGE}")),
         }
     }
+
     let [first, second] = <[PathBuf; 2]>::try_from(programs).map_err(|_| USAGE.to_owned())?;
     if seeds == 0 || base.checked_add(seeds).is_none() {
         return Err(
@@ -107,6 +108,7 @@ fn compare(options: &Options) -> Result<Outcome, String> {
             outcomes.lock().unwrap_or_else(PoisonError::into_inner).push((number, outcome));
         }
     };
+
     in_parallel(&work);
     let mut outcomes = outcomes.into_inner().unwrap_or_else(PoisonError::into_inner);
     outcomes.sort_by_key(|(number, _)| *number);
@@ -144,6 +146,7 @@ fn one_seed(options: &Options, seed: u64, expected: &[String]) -> Outcome {
             "seed {seed}: `{name}` did not run, expected every scenario of the folder"
         ));
     }
+
     match first_difference(&first, &second) {
         None => Outcome::Equal(first.len()),
         Some(difference) => Outcome::Differs(format!(
@@ -166,6 +169,7 @@ fn traces(program: &Path, seed: u64, options: &Options) -> Result<Traces, String
     if let Some(arena) = &options.arena {
         command.args(["--arena", arena]);
     }
+
     let output = command
         .stdin(Stdio::null())
         .output()

@@ -361,6 +361,7 @@ fn hits(file: &File) -> Vec<Hit> {
             hits.push((tokens[at].line, *ban, text, *instead));
         }
     }
+
     let instead = "an integer with its unit in the name";
     hits.extend(
         float_literals(tokens).map(|token| (token.line, Ban::Floats, token.text.clone(), instead)),

@@ -100,6 +100,7 @@ pub fn depends_on_allowed_crates(file: &File) -> Vec<Finding> {
         Ok(manifest) => manifest,
         Err((line, message)) => return vec![Finding::new(&file.path, line, message, "TOML")],
     };
+
     let Some(allowed) = allowed(folder) else {
         let expected = "a crate that the directions of `ci/src/rules/directions.rs` name";
         return vec![Finding::new(
@@ -109,6 +110,7 @@ pub fn depends_on_allowed_crates(file: &File) -> Vec<Finding> {
             expected,
         )];
     };
+
     let forbidden = manifest.dependencies().into_iter().filter(|dependency| {
         let ours = dependency.package.starts_with("squall") || dependency.path.is_some();
         let is_for_tests =
@@ -116,6 +118,7 @@ pub fn depends_on_allowed_crates(file: &File) -> Vec<Finding> {
         (ours && !is_for_tests && !allowed.contains(&dependency.package.as_str()))
             || bound_to_sim(folder, &dependency.package)
     });
+
     let found = |dependency: &crate::manifest::Dependency| {
         format!("`{}` in [{}]", dependency.package, dependency.table)
     };
@@ -133,6 +136,7 @@ pub fn uses_allowed_crates(file: &File) -> Vec<Finding> {
         return Vec::new();
     };
     let Some(allowed) = allowed(folder) else { return Vec::new() };
+
     let own = format!("squall-{}", folder.rsplit('/').next().unwrap_or(folder));
     let tokens = file.tokens().unwrap_or_default();
     let forbidden = tokens.iter().enumerate().filter(|(at, token)| {
@@ -144,6 +148,7 @@ pub fn uses_allowed_crates(file: &File) -> Vec<Finding> {
             && !allowed.contains(&package.as_str());
         token.kind == Kind::Word && is_path && (ours || bound_to_sim(folder, &package))
     });
+
     let finding = |token: &crate::tokens::Token| {
         Finding::new(&file.path, token.line, format!("`{}`", token.text), expected(folder, allowed))
     };

@@ -57,6 +57,7 @@ pub fn checks_overflow(file: &File) -> Vec<Finding> {
             )),
         }
     }
+
     let required =
         ["dev", "release", "bench"].into_iter().filter(|_| manifest.get(&["workspace"]).is_some());
     let missing = required.filter(|name| profiles.iter().all(|(_, profile)| profile != name));
@@ -74,6 +75,7 @@ pub fn keeps_default_members(file: &File) -> Vec<Finding> {
     else {
         return Vec::new();
     };
+
     if file.path != "Cargo.toml" {
         let members = manifest.get(&["workspace", "members"]).into_iter();
         let expected = "one in the workspace of the root, or none but the package itself";
@@ -83,12 +85,14 @@ pub fn keeps_default_members(file: &File) -> Vec<Finding> {
             })
             .collect();
     }
+
     let found: BTreeSet<_> =
         manifest.strings(&["workspace", "default-members"]).into_iter().collect();
     let members = manifest.strings(&["workspace", "members"]).into_iter();
     if found == members.filter(|member| member.split('/').next() != Some("ci")).collect() {
         return Vec::new();
     }
+
     let line = manifest.get(&["workspace", "default-members"]).map_or(1, |(line, _)| line);
     vec![Finding::new(
         &file.path,
@@ -119,6 +123,7 @@ pub fn keeps_mutants_apart(file: &File) -> Vec<Finding> {
             findings.push(Finding::new(&file.path, dependency.line, found, expected));
         }
     }
+
     for (line, feature) in
         manifest.keys(&["features"]).into_iter().filter(|(_, feature)| !apart(feature))
     {
@@ -203,6 +208,7 @@ pub fn dependencies_are_explained(tree: &Tree) -> Vec<Finding> {
             "the map of the code, with every dependency's reason",
         )];
     };
+
     let mut seen = BTreeSet::new();
     let mut findings = Vec::new();
     for file in tree.files.iter().filter(|file| is_manifest(file)) {

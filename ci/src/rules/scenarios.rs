@@ -58,6 +58,7 @@ fn lists(file: &File, names: &BTreeSet<&str>) -> Vec<Finding> {
             .filter(|text| names.contains(text))
             .collect()
     };
+
     let expected = "the bundled scenarios as `sim/build.rs` finds them";
     let opens = tokens
         .iter()

@@ -79,6 +79,7 @@ pub fn runs_its_tests(file: &File) -> Vec<Finding> {
             ));
         }
     }
+
     // The harness shows users which of their own tests it skips.
     let is_of_users = file.path.starts_with("sim/src/harness/");
     for start in find(tokens, "with_ignored_flag").into_iter().filter(|_| !is_of_users) {

@@ -51,6 +51,7 @@ pub fn knows_no_engine(file: &File) -> Vec<Finding> {
     if !is_in_simulator(&file.path) || !file.has_extension("rs") || is_excepted {
         return Vec::new();
     }
+
     let code = file.text().split("\n#[cfg(test)]\nmod tests {").next().unwrap_or_default();
     let tokens = tokens(code).unwrap_or_default();
     let word = |at: usize| tokens.get(at).map_or("", |token| token.text.as_str());

@@ -40,6 +40,7 @@ fn no_run_fails() -> Result<(), String> {
     let arenas = std::env::var("SQUALL_ARENA")
         .map_or(Arenas::Both, |name| Arenas::from_name(&name).expect("an arena's name"));
     let (sender, runs) = channel();
+
     // A thread of its own, because a mutant can be a loop without an end.
     #[expect(clippy::disallowed_methods, reason = "all runs are on this one thread")]
     let storm = std::thread::spawn(move || storm(arenas, base, seconds * 1_000_000_000, &sender));
@@ -85,6 +86,7 @@ fn storm(arenas: Arenas, base: u64, cpu_max_ns: u64, ended: &Sender<()>) -> Resu
                 failure.property, failure.message
             ));
         }
+
         let sought = sought.entry(name.clone()).or_insert_with(|| plan.sometimes.clone());
         sought.retain(|mark| {
             !judged.outcome.as_ref().is_some_and(|outcome| outcome.marks.contains_key(mark))

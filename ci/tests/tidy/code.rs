@@ -116,6 +116,7 @@ fn runs_are_deterministic() {
         "fn f() { getrandom::fill(&mut x); }",
         "fn f() -> u32 { std::process::id() }",
     ];
+
     for case in cases {
         for path in [
             CORE,
@@ -132,6 +133,7 @@ fn runs_are_deterministic() {
             assert_eq!(lines(determinism::is_deterministic, path, case), NONE, "{path}: {case}");
         }
     }
+
     assert_eq!(
         lines(determinism::is_deterministic, CORE, "use std::fs;"),
         [1],
@@ -146,6 +148,7 @@ fn runs_are_deterministic() {
         [1],
         "a run has no environment"
     );
+
     let close = "// A HashMap or Instant::now()\n\
              use rand_chacha::ChaCha8Rng;\n\
              const X: &str = \"std::thread\";\n";
@@ -166,6 +169,7 @@ fn the_driver_reaches_the_machine_through_its_env_only() {
         assert_eq!(lines(rule, "raft/src/server/peers/connection.rs", case), [1], "{case}");
         assert_eq!(lines(rule, "raft/src/server/native/mod.rs", case), NONE, "{case}");
     }
+
     let anywhere = "use tokio::io::AsyncRead;\n\
              use tokio::sync::{Notify, mpsc};\n\
              fn f() { tokio::select! { biased; } }\n";
@@ -205,6 +209,7 @@ fn an_exception_covers_its_file_and_must_be_needed() {
         ),
         [1]
     );
+
     let edges: &[determinism::Edge] =
         &[("sim/src/a.rs", &[determinism::Ban::Threads, determinism::Ban::Clock], "why")];
     let tree = Tree::new(vec![File::new("sim/src/a.rs", threads)]);
@@ -230,6 +235,7 @@ fn sources_know_only_the_crates_below_them() {
     ] {
         assert!(!lines(rule, path, bad).is_empty(), "{path}: {bad}");
     }
+
     for (path, good) in [
         (
             "sim/src/lib.rs",
@@ -256,6 +262,7 @@ fn only_one_folder_of_the_simulator_knows_the_engine() {
         assert_eq!(lines(rule, path, bad), [1], "{bad}");
         assert_eq!(lines(rule, "sim/core/src/systems/engine/mod.rs", bad), NONE, "{bad}");
     }
+
     for good in [
         "use squall_raft::types::{NodeId, Term};",
         "use squall_raft::membership::{Configuration, ConfigurationError};",

@@ -30,6 +30,7 @@ fn manifests_follow_the_directions() {
     ] {
         assert_eq!(lines(rule, path, bad).len(), 1, "{path}: {bad}");
     }
+
     let sim = "[dependencies]\n\
              squall-raft.workspace = true\n\
              squall-checkers.workspace = true\n\
@@ -43,6 +44,7 @@ fn manifests_follow_the_directions() {
         ),
         [3]
     );
+
     assert_eq!(
         lines(rule, "raft/fuzz/Cargo.toml", "[dependencies]\nsquall-raft = { path = \"..\" }\n"),
         NONE
@@ -72,6 +74,7 @@ fn crates_inherit_the_lints() {
         ),
         [1]
     );
+
     assert_eq!(
         lines(rule, "raft/Cargo.toml", "[package]\nname = \"x\"\n[lints]\nworkspace = true\n"),
         NONE
@@ -140,6 +143,7 @@ fn planted_bugs_are_switched_on_by_hand() {
              [dependencies]\n\
              clap = { version = \"4\", features = [\"std\"] }\n";
     assert_eq!(lines(rule, "sim/Cargo.toml", good), NONE);
+
     let dev =
         "[dev-dependencies]\nsquall-raft = { path = \"../raft\", features = [\"mutants\"] }\n";
     assert_eq!(lines(rule, "sim/Cargo.toml", dev), [2]);
@@ -175,6 +179,7 @@ fn packages_come_from_crates_io() {
         ),
         [2]
     );
+
     assert_eq!(
         lines(
             rule,
@@ -183,6 +188,7 @@ fn packages_come_from_crates_io() {
         ),
         [2]
     );
+
     assert_eq!(lines(rule, ".cargo/config.toml", "[alias]\ntidy = \"test\"\n"), NONE);
     assert_eq!(
         lines(rule, ".cargo/config.toml", "[alias]\n[source.crates-io]\nreplace-with = \"x\"\n")
@@ -213,6 +219,7 @@ fn dependencies_have_a_reason() {
              reason there, or no dependency",
         ]
     );
+
     assert!(
         messages(rule, &[root, raft, ("ARCHITECTURE.md", "bytes, ron (files) and `libc`.")])
             .is_empty()

@@ -43,6 +43,7 @@ fn no_code_is_a_list_of_scenarios() {
         ["sim/src/campaign/mod.rs:2: found a list of 4 scenarios, expected the bundled scenarios \
           as `sim/build.rs` finds them"]
     );
+
     let pairs = "const ALL: &[(&str, u8)] = &[(\"calm\", 1), (\"deep/storm\", 2), (\"cut\", 3), \
                  (\"pause\", 4)];\n";
     assert_eq!(with("sim/tests/scenarios.rs", pairs).len(), 1);
@@ -55,6 +56,7 @@ fn no_code_is_a_list_of_scenarios() {
         1,
         "a test for each by hand is a registry as well"
     );
+
     let more = ["e", "f", "g", "h"].map(|name| format!("sim/scenarios/{name}.ron"));
     let more: Vec<_> = more.iter().map(|path| (path.as_str(), "// More.\n")).collect();
     let of_eight = |path| messages(rule, &[&FOUR[..], &more, &[(path, list)]].concat()).len();
@@ -89,6 +91,7 @@ fn every_scenario_is_in_the_table_once() {
     assert!(
         scenarios::are_embedded(&tree, &table(&["calm", "cut", "deep/storm", "pause"])).is_empty()
     );
+
     let missing = scenarios::are_embedded(&tree, &table(&["calm", "cut", "pause", "pause"]));
     let found: Vec<_> =
         missing.iter().map(|finding| (finding.path.as_str(), finding.found.as_str())).collect();
@@ -97,6 +100,7 @@ fn every_scenario_is_in_the_table_once() {
         ("sim/scenarios/pause.ron", "a scenario embedded 2 times"),
     ];
     assert_eq!(found, expected);
+
     let swapped = table(&["calm", "cut", "deep/storm", "pause"])
         .replace("scenarios/cut.ron", "scenarios/calm.ron");
     assert_eq!(

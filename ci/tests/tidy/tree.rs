@@ -38,6 +38,7 @@ fn every_scenario_is_embedded() {
         compile.status().unwrap().success(),
         "sim/build.rs builds with nothing but the standard library"
     );
+
     let mut run = Command::new(script);
     run.env("CARGO_MANIFEST_DIR", root().join("sim")).env("OUT_DIR", &out);
     assert!(run.output().unwrap().status.success());
@@ -84,6 +85,7 @@ fn findings_of_all_rules_come_together_and_in_order() {
         File::new("raft/Cargo.toml", manifest),
         File::new("ARCHITECTURE.md", "# Map\n"),
     ]);
+
     // Stale exceptions are ignored, because this tree lacks the files that need them.
     let findings =
         rules::check(&tree).into_iter().filter(|finding| !finding.found.contains("exception"));

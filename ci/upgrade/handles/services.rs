@@ -101,6 +101,7 @@ pub async fn objects(site: &Site<'_>) -> Outcome {
         "watches of both releases follow an object store through its upgrade, and a lease ends in \
          it"
     );
+
     let folder = |at: usize| site.folder.join(format!("objects-{at}"));
     let old =
         |at| start!(old::Raft::<old_services::objects::Objects>::builder(folder(at)), site, at);
@@ -114,6 +115,7 @@ pub async fn objects(site: &Site<'_>) -> Outcome {
     old_client
         .put_with_lease("leased", "", old_client.grant(Duration::from_secs(5)).await?.id())
         .await?;
+
     let mut work = async || -> Outcome {
         for _ in 0..15 {
             for revision in [old_client.put("k1", "old").await?.0, client.put("k2", "new").await?.0]
@@ -127,6 +129,7 @@ pub async fn objects(site: &Site<'_>) -> Outcome {
         }
         Ok(())
     };
+
     let mut upgraded = Vec::new();
     for (at, member) in <[_; 3]>::from(members).into_iter().enumerate() {
         work().await?;
@@ -138,12 +141,14 @@ pub async fn objects(site: &Site<'_>) -> Outcome {
         );
         upgraded[at].barrier().await?;
     }
+
     eventually("the upgrade ends", || {
         upgraded.iter().map(new::Raft::status).all(|it| it.cluster_version == it.version)
     })
     .await?;
     work().await?;
     while !tokio::time::timeout(TIMEOUT, leased.next()).await??.events[0].is_deletion() {}
+
     for member in upgraded {
         assert!(agrees(&member.status()));
         member.shutdown().await?;

@@ -107,6 +107,7 @@ impl<'a> Cluster<'a> {
             clients: Vec::new(),
             acknowledged: BTreeMap::new(),
         };
+
         for node in NODES {
             cluster.start_member("begin", node, bootstrapper)?;
         }

@@ -50,6 +50,7 @@ pub async fn serve(
     raft.snapshots =
         Snapshots { entries: SNAPSHOT_ENTRIES, trailing_entries: 5, ..Snapshots::default() };
     raft.log.segment_bytes = 64 << 10;
+
     let Folder { boot, files } = Folder::open(folder)?;
     let (limits, listen) =
         (Limits::for_config(&raft), peers.get(&me).ok_or("found no address of this node")?.clone());
@@ -60,6 +61,7 @@ pub async fn serve(
         peers,
         node: NodeConfig { raft, machine: Kv::default() },
     };
+
     let server = Server::start(Native::new(files), config, ()).await?;
     tokio::select! {
         biased;
@@ -86,6 +88,7 @@ pub async fn write(key: &str, addresses: &BTreeMap<NodeId, String>) -> Outcome<(
                 .encode(),
             )
             .await?;
+
         println!("{written}");
         let found = count(&client.query(get(key)).await?)?;
         if found != written {

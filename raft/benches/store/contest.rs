@@ -103,6 +103,7 @@ pub fn run(folder: &Path, shape: &Shape, contenders: &[Contender], rounds: usize
         .iter()
         .map(|contender| Outcome { name: contender.name, ..Outcome::default() })
         .collect();
+
     for round in 0..rounds {
         for turn in 0..contenders.len() {
             let at = (round + turn) % contenders.len();

@@ -56,6 +56,7 @@ impl Plain {
         let options = options();
         let segment_bytes = options.segment_bytes.max(round_bytes);
         drop(Store::boot(folder, Options { segment_bytes, ..options }));
+
         let mut files = fs::read_dir(folder.join("log")).expect("a folder of benches");
         let path =
             files.next().expect("the store has made a file").expect("it can be listed").path();

@@ -36,6 +36,7 @@ fn main() {
         rounds,
         &wanted,
     );
+
     let rounds = if is_long { 9 } else { 3 };
     let recoverers = [recovery::squall(), recovery::dry_run(), recovery::reading()];
     recovery::measure(&folder, "recovery", &recoverers, rounds, &wanted);

@@ -77,6 +77,7 @@ pub fn measure(
     if wanted.is_empty() {
         return;
     }
+
     println!("\n{:<28}{:<18}{:>12}{:>12}{:>8}", "row", "contender", "ms", "MB/s", "ratio");
     for shape in wanted {
         let medians_us = row(folder, &shape, recoverers, rounds);
@@ -107,6 +108,7 @@ fn row(folder: &Path, shape: &Shape, recoverers: &[Recoverer], rounds: usize) ->
         }
         recover(at);
     }
+
     let mut figures_us = vec![Vec::new(); recoverers.len()];
     for round in 0..rounds {
         for turn in 0..recoverers.len() {
@@ -114,6 +116,7 @@ fn row(folder: &Path, shape: &Shape, recoverers: &[Recoverer], rounds: usize) ->
             figures_us[at].push(u64::try_from(recover(at).as_micros()).unwrap_or(u64::MAX));
         }
     }
+
     folders.iter().for_each(|folder| empty(folder));
     figures_us.iter_mut().for_each(|figures| figures.sort_unstable());
     figures_us.iter().map(|figures| figures[figures.len() / 2]).collect()

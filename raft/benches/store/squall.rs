@@ -109,6 +109,7 @@ fn recover(
         }
         files
     });
+
     let recovered = loop {
         in_flight.drain(..).for_each(|op| queue.send(op).expect("the disk waits for operations"));
         let (op, result) = ended.recv().expect("an operation is under way");
@@ -163,6 +164,7 @@ pub fn frame_bytes(shape: &Shape) -> usize {
         }
         written
     };
+
     carry_out(&mut wal, &mut in_flight);
     wal.persist(IoId { boot: BootNumber(1), seq: 1 }, batch(0, &shape.payloads()));
     wal.flush(&mut in_flight);

@@ -95,6 +95,7 @@ mod tests {
             b"\x1b[31mred\x7f",
             b"=ls",
         ];
+
         for path in paths {
             let argument = quoted(OsStr::from_bytes(path));
             assert!(!argument.contains(char::is_control), "{argument:?}");

@@ -104,6 +104,7 @@ impl Sessions {
             self.note(Limit::Sessions);
             self.close(|id, _| id == idle);
         }
+
         let mut session = Session {
             last_used: LogIndex(id.0),
             first_outstanding: 1,
@@ -182,6 +183,7 @@ impl Sessions {
             Ok(at) => return Admission::Repeated(session.answers[at].answer()),
             Err(at) => at,
         };
+
         let answer = carry_out();
         let digest = digest_of_answer(id, sequence, &answer);
         self.digest ^= digest;
@@ -192,6 +194,7 @@ impl Sessions {
         } else {
             session.answers.insert(at, cached);
         }
+
         if session.answers.len() > self.answers_max {
             // The window moves. Commands that fall out of it are refused from now on, and never
             // applied again.
@@ -200,6 +203,7 @@ impl Sessions {
             self.digest ^= session.update_window(id);
             self.note(Limit::SessionAnswers);
         }
+
         if self.long_bytes > LONG_BYTES_MAX {
             self.drop_answers((id, sequence));
         }
@@ -270,6 +274,7 @@ impl Sessions {
                 answers: VecDeque::new(),
                 window: 0,
             };
+
             for _ in 0..answers {
                 let [sequence, length] = take_numbers(&mut part)?;
                 let (answer, rest) = part.split_at_checked(usize::try_from(length).ok()?)?;
@@ -279,6 +284,7 @@ impl Sessions {
                 self.digest ^= digest;
                 session.answers.push_back(Cached { sequence, answer, digest });
             }
+
             self.digest ^= session.update_window(id);
             self.long_bytes += session.long_bytes();
             self.open.insert(id, session);
@@ -316,6 +322,7 @@ impl Sessions {
                  {limits:?}"
             ));
         }
+
         let long_bytes: usize = self.open.values().map(Session::long_bytes).sum();
         if long_bytes != self.long_bytes {
             return Err(format!(
@@ -323,6 +330,7 @@ impl Sessions {
                 self.long_bytes
             ));
         }
+
         for (id, session) in &self.open {
             let numbers = session.answers.iter().map(|cached| cached.sequence);
             if !std::iter::once(session.first_outstanding).chain(numbers).is_sorted() {
@@ -331,6 +339,7 @@ impl Sessions {
                 ));
             }
         }
+
         let digests = self.open.iter().flat_map(|(id, session)| {
             let answers = session
                 .answers
@@ -338,6 +347,7 @@ impl Sessions {
                 .map(|cached| digest_of_answer(*id, cached.sequence, &cached.answer));
             answers.chain([session.digest_of_window(*id)])
         });
+
         let digest = digests.fold(self.time.digest(), |all, digest| all ^ digest);
         if digest == self.digest {
             Ok(())
@@ -519,10 +529,12 @@ mod tests {
                 members[1].restore(&saved(&members[0])).expect("intact");
             }
         }
+
         assert!(
             saved(&members[0]) == saved(&members[1]) && saved(&members[0]).len() < LONG_BYTES_MAX
         );
         assert_eq!(members[0].digest(), members[1].digest());
+
         for sessions in &mut members {
             assert_eq!(admit(sessions, 30, ME, (2, 1), "again"), Admission::Repeated(None));
             assert_eq!(admit(sessions, 31, ME, (1, 1), "overtaken"), new("overtaken"));

@@ -178,6 +178,7 @@ impl<S: StateMachine> Saving<S> {
                 return short(time);
             }
         }
+
         match mem::replace(&mut self.next, Next::Nothing) {
             Next::Time | Next::Nothing => None,
             Next::Failed => self.fail(),
@@ -307,6 +308,7 @@ mod tests {
             applier.apply(LogIndex(index), &Payload::Command(command.encode()));
             index
         };
+
         for _ in 0..3 {
             let session = SessionId(apply(Command::Register));
             for sequence in 1..=keys {

@@ -34,6 +34,7 @@ impl Core {
         );
         self.audit_writes()?;
         self.audit_members()?;
+
         match &self.role {
             Role::Leader(leader) => self.audit_leader(leader),
             Role::PreCandidate(_) | Role::Candidate(_) => {
@@ -77,12 +78,14 @@ impl Core {
                 "found a write that vouches for {end}, which is not in the log"
             );
         }
+
         let unsynced = self.io.log.index.max(head).0 + 1..=self.log.last().index.0;
         let unsynced: u64 = unsynced.map(|index| self.log.payload_bytes(LogIndex(index))).sum();
         let (found, most) = (
             self.log.cached_bytes(),
             self.config.limits.log_cache_bytes_max.saturating_add(unsynced),
         );
+
         // A starting node evicts at its first input.
         ensure!(
             found <= most || self.io.last.seq == 0,
@@ -101,6 +104,7 @@ impl Core {
             !self.members.keeps_purged(self.log.head().index),
             "found members in memory that only purged entries name"
         );
+
         // The members before a snapshot are forgotten.
         let from = self.members.before.first().map_or(since, |(since, _)| *since);
         for index in (from.max(self.log.head().index.next()).0..=last.index.0).map(LogIndex) {
@@ -123,6 +127,7 @@ impl Core {
                 "found a leader that does not feed member {node}"
             );
         }
+
         leader
             .followers
             .iter()
@@ -134,12 +139,14 @@ impl Core {
                 "found a leadership transfer to node {to}, which cannot take over"
             );
         }
+
         let may_continue =
             self.commit == self.log.last().index && leader.handover.is_none() && !self.is_witness();
         ensure!(
             !(may_continue && members.is_joint()),
             "found a leader that does not finish a membership change"
         );
+
         let rounds = [
             leader.reads.front().map(|read| read.round),
             self.asked.questions.front().map(|question| question.round),
@@ -154,6 +161,7 @@ impl Core {
                 "found reads that wait for round {round}, which is confirmed"
             );
         }
+
         let (found, most) = (
             leader.reads.len().max(self.asked.questions.len()),
             self.config.limits.pending_reads_max,
@@ -168,12 +176,14 @@ impl Core {
             found == expected,
             "found a count of {found} uncommitted bytes at a leader, expected {expected}"
         );
+
         // A new leader may inherit more.
         let most = self.config.limits.uncommitted_bytes_max;
         ensure!(
             found <= most || self.commit < leader.term_start,
             "found {found} uncommitted bytes, expected at most {most}"
         );
+
         // New members count from the next acknowledgement on.
         if self.members.since <= self.commit {
             let next = self.commit.next().max(leader.term_start);
@@ -206,6 +216,7 @@ impl Core {
                 "found acknowledged appends in flight to node {node}"
             );
         }
+
         let is_at_hand = next > self.log.head().index
             && next <= last
             && matches!(self.log.payload(next), View::Ready(_));

@@ -36,6 +36,7 @@ impl Core {
                 }
             }
         );
+
         // Only one acknowledgement of an entry completes the quorum. This cheap count rules out the
         // others.
         let is_beyond = |index: LogIndex| usize::from(index > self.commit);
@@ -46,6 +47,7 @@ impl Core {
         {
             return self.commit;
         }
+
         let reached = |node| {
             if node == me {
                 self.io.log.index.0
@@ -94,6 +96,7 @@ impl Core {
         if index <= self.commit {
             return;
         }
+
         if let Role::Leader(leader) = &mut self.role {
             leader.uncommitted_bytes = (self.commit.0 + 1..=index.0)
                 .map(|i| self.log.payload_bytes(LogIndex(i)))

@@ -44,6 +44,7 @@ impl Core {
         {
             return false;
         }
+
         let members = self.membership();
         // A renewed voter has lost its disk, so the others are a quorum already.
         let is_renewed = |node: NodeId| {
@@ -51,6 +52,7 @@ impl Core {
         };
         let changes =
             |node: &NodeId| members.is_voter(*node) != next.is_voter(*node) && !is_renewed(*node);
+
         // A leader without a vote must not wait. Its last probe was for all steps.
         let may_wait = members.is_voter(self.config.me.node);
         self.members.probes_disks

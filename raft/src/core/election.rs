@@ -23,6 +23,7 @@ impl Core {
         let term = self.hard.term.next();
         self.hard = HardState { term, vote: Some(me) };
         self.hard_changed = false;
+
         let own_vote = self.persist(Persist::HardState(self.hard), out);
         self.role = Role::Candidate(Candidate {
             granted: Vec::new(),
@@ -73,17 +74,20 @@ impl Core {
             self.answer(asked, Body::Vote { granted }, IoId::NOTHING, out);
             return;
         }
+
         // A pre-candidate has not promised its vote yet, so it gives up its own attempt and grants
         // this one.
         if matches!(self.role, Role::PreCandidate(_)) {
             self.become_follower(now, None, out);
         }
+
         if self.hard.vote.is_none() {
             self.hard.vote = Some(candidate);
             self.hard_changed = true;
             out.push(Effect::Observe(Observation::Voted { term: self.hard.term, candidate }));
         }
         self.persist_hard_state_if_changed(out);
+
         let election_at = self.draw_election_deadline(now);
         self.postpone_election(election_at);
         let after = self.everything_so_far();
@@ -178,9 +182,11 @@ impl Core {
             handover: None,
             plan: None,
         });
+
         self.asked.questions.clear();
         self.members.look_again();
         self.observe_role(RoleKind::Leader, out);
+
         // The no-op makes all earlier entries committable (paper, §8) and announces the leader to
         // everybody.
         if !self.is_witness() {

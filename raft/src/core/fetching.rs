@@ -55,6 +55,7 @@ impl Core {
                 last: last.id.index,
             }));
         }
+
         if self.log.is_damaged() {
             self.note_damage(&entries, out);
         }
@@ -63,6 +64,7 @@ impl Core {
         if !repaired.is_empty() {
             self.on_repaired(now, &repaired, out);
         }
+
         if self.log.is_damaged() && matches!(self.role, Role::Leader(_)) {
             // A leader must serve every entry. Another node may have a complete log.
             self.become_follower(now, None, out);

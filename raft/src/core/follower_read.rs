@@ -88,6 +88,7 @@ impl Core {
                 why: RequestError::NotLeader { leader: Some(leader) },
             });
         }
+
         if self.asked.reads.len() + self.asked.next.len()
             >= self.config.limits.pending_reads_max as usize
         {
@@ -96,6 +97,7 @@ impl Core {
             out.push(Effect::Refused { ticket, why: RequestError::Busy });
             return;
         }
+
         self.bound.release(Limit::PendingReads);
         self.asked.next.push(ticket);
         if self.asked.reads.is_empty() {

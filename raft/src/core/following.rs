@@ -49,6 +49,7 @@ impl Core {
             return;
         }
         self.is_unfed = asked.session == 0;
+
         let (prev, entries) = self.without_purged(prev, entries);
         if !self.log.holds(prev) {
             if self.is_reported(asked.session, prev.index) {
@@ -61,12 +62,14 @@ impl Core {
             self.answer(asked, Body::Rejected { prev: prev.index, hint }, IoId::NOTHING, out);
             return;
         }
+
         // A new term is written before its entries, and the answer waits for both. A node that kept
         // the entries but forgot the term would follow an older leader. That leader could replace
         // entries that this acknowledgement helped to commit.
         self.persist_hard_state_if_changed(out);
         #[cfg(feature = "mutants")]
         let before = self.everything_so_far();
+
         let end = entries.last().map_or(prev.index, |entry| entry.id.index);
         self.take_entries(entries, out);
         if let Role::Follower(follower) = &mut self.role {
@@ -74,6 +77,7 @@ impl Core {
             follower.gap = None;
         }
         self.follow_commit(commit, end, out);
+
         let after = self.everything_so_far();
         mutant!(
             self.config,
@@ -117,10 +121,12 @@ impl Core {
                 return;
             }
         });
+
         let known = entries.iter().take_while(|entry| self.log.holds(entry.id)).count();
         let Some(first) = entries.get(known) else {
             return;
         };
+
         let last = self.log.last().index;
         if first.id.index <= last {
             assert!(
@@ -140,15 +146,18 @@ impl Core {
         self.members.truncate(last);
         mutant!(self.config, StalePayloads, self.remember_after(last));
         self.log.truncate(last);
+
         // Pending writes may have covered entries that are now removed. They prove only that the
         // rest of the log is durable.
         let end = self.log.last();
         for (_, mark) in &mut self.io.marks {
             *mark = if mark.index > last { end } else { *mark };
         }
+
         if self.io.log.index > last {
             self.io.log = end;
         }
+
         // Only a faulty leader replaces entries that it has sent itself. Its next heartbeat must
         // not commit the removed ones.
         if let Role::Follower(follower) = &mut self.role {
@@ -182,12 +191,14 @@ impl Core {
         }
         let (last, term) = (self.log.last(), self.hard.term);
         let Role::Follower(follower) = &mut self.role else { return None };
+
         // The leader's word is not enough, because this disk may have lost what it had
         // acknowledged. Only the leader makes entries of its term, so a log that ends in one is
         // equal to the leader's. Otherwise only its appends of this boot have shown that.
         let equal = if last.term == term { last.index } else { LogIndex(0) };
         (follower.tail, follower.round) =
             (follower.tail.max(equal), asked.round.max(follower.round));
+
         let tail = follower.tail;
         self.follow_commit(commit, tail, out);
         self.losses.acknowledged = self.losses.acknowledged.max(LogId { term, index: commit });

@@ -100,6 +100,7 @@ impl Core {
                 });
             }
         };
+
         match chosen {
             Err(why) => out.push(Effect::NotHandedOver { ticket, why }),
             Ok(best) => {
@@ -190,6 +191,7 @@ impl Core {
         {
             return Err(HandoverError::TooLate(handover.to));
         }
+
         if self.attempt.paused_at.is_none() {
             let Some(ready) = self.wait_until_ready(now, out)? else { return Ok(()) };
             (handover.to, self.attempt.paused_at) = (ready, Some(now));

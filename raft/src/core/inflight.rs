@@ -204,6 +204,7 @@ mod tests {
             inflight.acknowledge(end);
             appends
         };
+
         assert_eq!(
             [(); 9].map(|()| round_trip(3, false)),
             [3; 9],

@@ -264,6 +264,7 @@ impl Core {
                 });
             }
         };
+
         match planned {
             Err(why) => out.push(Effect::ChangeRefused { ticket, why }),
             Ok(to) => {
@@ -306,11 +307,13 @@ impl Core {
         if self.members.since > self.commit || is_busy || !self.has_committed(leader) {
             return Err(ChangeError::UnderWay);
         }
+
         let is_silent = |node: &&NodeId| self.is_silent(now, leader, **node);
         let silent: Vec<NodeId> = to.voters().iter().filter(is_silent).copied().collect();
         if to.voters().len() - silent.len() < quorum::majority(to.voters().len()) {
             return Err(ChangeError::Silent(silent));
         }
+
         // A new leader counts everybody as heard, though its predecessor may be dead.
         let is_unheard = |node: &&NodeId| {
             leader.progress(**node).is_some_and(|progress| progress.matched == LogIndex(0))
@@ -387,6 +390,7 @@ impl Core {
         ) {
             return;
         }
+
         self.dismiss_removed(now, out);
         let Role::Leader(leader) = &self.role else { return };
         let members = &self.members.current;
@@ -431,6 +435,7 @@ impl Core {
             None if !members.is_voter(self.config.me.node) => return self.leave(now, out),
             None => None,
         };
+
         match next {
             Some(next) => self.append_members(now, next, out),
             None => self.members.is_settled = has_left,
@@ -447,6 +452,7 @@ impl Core {
             !members.contains(*node)
                 && (progress.matched >= since || !progress.heard_at.is_within_ns(span_ns, now))
         };
+
         for (node, progress) in leader.followers.extract_if(.., goes).collect::<Vec<_>>() {
             self.members.dismissed_session = self.members.dismissed_session.max(progress.session);
             if progress.matched >= since {
@@ -500,6 +506,7 @@ impl Core {
         let before = self.members.current.clone();
         self.append_as_leader(once(Payload::Configuration(Arc::new(next))), out);
         let Role::Leader(leader) = &mut self.role else { return };
+
         // The progress of a member's earlier incarnation counts for nothing.
         let continues =
             |node: NodeId| before.incarnation(node) == self.members.current.incarnation(node);
@@ -508,6 +515,7 @@ impl Core {
         leader
             .followers
             .retain(|(node, _)| !self.members.current.contains(*node) || continues(*node));
+
         for node in self.members.current.members() {
             let at = leader.followers.partition_point(|(known, _)| *known < node);
             if node != self.config.me.node
@@ -524,12 +532,14 @@ impl Core {
                 leader.followers.insert(at, (node, progress));
             }
         }
+
         let is_last = |plan: &mut Plan| plan.to == self.members.current;
         if let Some(Plan { ticket, .. }) = leader.plan.take_if(is_last)
             && let Some(id) = self.log.id_at(last.next())
         {
             out.push(Effect::Proposed { ticket, id });
         }
+
         if !self.membership().is_voter(self.config.me.node) {
             // The answers come before the commit, and show the best successor.
             self.ask_if_ready(now, &self.candidates(now, None), out);
@@ -556,6 +566,7 @@ impl Core {
         else {
             return;
         };
+
         if asked.term <= self.hard.term
             && self.has_removed(asked.from.node)
             && self.log.holds(*last)

@@ -195,6 +195,7 @@ impl Core {
             Input::Snapshot(input) => self.on_snapshot_input(now, input, out),
             Input::DiskFailed => self.on_disk_failed(now, out),
         }
+
         self.continue_change(now, out);
         self.refuse_reads_of_another_leadership(out);
         self.follow_successor(now, out);
@@ -206,6 +207,7 @@ impl Core {
             self.commit,
             self.log.last()
         );
+
         let durable = self.io.log;
         debug_assert!(
             durable.index < self.log.head().index || self.log.holds(durable),
@@ -339,6 +341,7 @@ impl Core {
                 }
             }
         );
+
         if envelope.term > self.hard.term {
             if matches!(body, Body::RequestHandedVote { .. }) {
                 self.note_successor(from, out);
@@ -360,10 +363,12 @@ impl Core {
                 _ => {}
             }
         }
+
         if envelope.term < self.hard.term {
             self.on_stale_term(envelope, &body, out);
             return;
         }
+
         match body {
             Body::RequestPreVote { proposed, last } => {
                 self.on_request_pre_vote(now, envelope, proposed, last, out)
@@ -417,6 +422,7 @@ impl Core {
         if envelope.cluster != self.config.cluster {
             return Some(Refusal::WrongCluster);
         }
+
         // A sender that names a later incarnation than the folder's knows that this node was
         // removed since, and came back with it.
         let me = self.config.me;
@@ -424,6 +430,7 @@ impl Core {
         if envelope.to.node != me.node || envelope.to.incarnation < me.incarnation {
             return Some(Refusal::WrongReceiver);
         }
+
         // The sender may be a member that this node has not heard of yet, or have a later
         // incarnation than it has heard of. It may also not know its own yet, if it was removed and
         // came back. So only answers need the right one: they vouch for a disk.
@@ -434,6 +441,7 @@ impl Core {
         if envelope.from.node != from || from == me.node || is_former {
             return Some(Refusal::UnknownSender);
         }
+
         let (term, index) = body.largest_numbers();
         if envelope.term.max(term).0.max(index.0) >= ABSURD || envelope.round >= ABSURD {
             return Some(Refusal::Absurd);
@@ -481,6 +489,7 @@ impl Core {
         if let Role::Follower(Follower { leader: Some(leader), heard_at, .. }) = &self.role {
             self.heard_before = Some((*leader, *heard_at));
         }
+
         // A leader has no election deadline, and a candidate's belongs to its old term, so both
         // draw a new one. Others keep theirs: otherwise a node that often raises the term could
         // prevent them from campaigning.

@@ -129,6 +129,7 @@ impl Core {
                 leader.progress(*node).map_or(LogIndex(0), |progress| progress.matched)
             }
         };
+
         let mut sorted: Vec<LogIndex> = self.membership().voters().iter().map(reached).collect();
         sorted.sort_unstable();
         match self.config.bug {
@@ -147,6 +148,7 @@ impl Core {
             Some(Mutant::RemovedLeaderCounts) if !members.is_voter(me) => &[me],
             _ => return None,
         };
+
         let reached = |node: &_| {
             if *node == me {
                 self.io.log.index
@@ -154,6 +156,7 @@ impl Core {
                 leader.progress(*node).map_or(LogIndex(0), |progress| progress.matched)
             }
         };
+
         let sets =
             [members.voters(), members.outgoing()].into_iter().filter(|voters| !voters.is_empty());
         let replicated = sets.map(|voters| {

@@ -51,15 +51,18 @@ fn majority_beyond(voters: &[NodeId], known: u64, reached: &impl Fn(NodeId) -> u
             &mut many[..]
         }
     };
+
     for (value, node) in values.iter_mut().zip(voters) {
         *value = reached(*node);
     }
+
     // For so few values, counting is faster than sorting. It stops at the majority, because a full
     // count would be compiled for hundreds of values.
     let majority = majority(voters.len());
     if values.iter().filter(|value| **value > known).count() < majority {
         return None; // The common case: most answers complete no quorum.
     }
+
     let is_held =
         |value: u64| values.iter().filter(|other| **other >= value).nth(majority - 1).is_some();
     let mut highest = known;

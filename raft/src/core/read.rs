@@ -25,6 +25,7 @@ impl Core {
             out.push(Effect::Refused { ticket, why: RequestError::Busy });
             return;
         }
+
         // Entries that an earlier leader committed precede this term's first entry. They are known
         // to be committed only when that entry is.
         let index = self.commit.max(leader.term_start);
@@ -45,6 +46,7 @@ impl Core {
             out.push(Effect::Refused { ticket, why: RequestError::Busy });
             return;
         }
+
         self.bound.release(Limit::PendingReads);
         let idle = leader.reads.is_empty() && self.asked.questions.is_empty();
         leader.reads.push_back(PendingRead { ticket, round: leader.round + 1, index });
@@ -63,11 +65,13 @@ impl Core {
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
+
         self.members.renew_goal(now, self.commit, self.config.timing.election_timeout_min_ns);
         leader.round += 1;
         leader.heartbeat_at = now.plus_ns(self.config.timing.heartbeat_interval_ns);
         let round = leader.round;
         leader.lease.asked(round, now);
+
         let mut targets = std::mem::take(&mut leader.followers);
         for (node, progress) in &mut targets {
             if progress.counts_heartbeat(now, self.config.timing.heartbeat_interval_ns) {
@@ -90,9 +94,11 @@ impl Core {
                 out,
             );
         }
+
         if let Role::Leader(leader) = &mut self.role {
             leader.followers = targets;
         }
+
         // Not only when a heartbeat is due: steady reads postpone it.
         self.continue_transfer(now, out);
         self.confirm_rounds(now, out);
@@ -136,6 +142,7 @@ impl Core {
         let Role::Leader(leader) = &self.role else {
             return;
         };
+
         let confirmed = quorum::reached_beyond(self.membership(), leader.round_confirmed, |node| {
             if node == me {
                 leader.round
@@ -143,6 +150,7 @@ impl Core {
                 leader.progress(node).map_or(0, |progress| progress.round_acked)
             }
         });
+
         let (Some(confirmed), Role::Leader(leader)) = (confirmed, &mut self.role) else { return };
         leader.round_confirmed = confirmed;
         leader.lease.confirmed(confirmed);
@@ -156,6 +164,7 @@ impl Core {
             out.push(Effect::ReadReady { ticket: read.ticket, index: read.index });
             served = Some(read.index);
         }
+
         let rounds = [
             leader.reads.front().map(|read| read.round),
             self.asked.questions.back().map(|question| question.round),

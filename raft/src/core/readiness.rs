@@ -64,6 +64,7 @@ impl Core {
                     answered: Vec::new(),
                 }
             });
+
         goal.asked.retain(|(_, round)| *round == leader.round);
         for node in candidates {
             let is_open = goal.applied > LogIndex(0) && !goal.answered.contains(node);

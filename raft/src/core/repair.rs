@@ -78,11 +78,13 @@ impl Core {
         {
             return;
         }
+
         (repairs.asked_at, repairs.in_vain) = (now, repairs.in_vain.saturating_add(1));
         // If nobody can help with one entry, the next request is for the next one.
         let next =
             self.log.lost_behind(repairs.behind).or_else(|| self.log.lost_behind(LogIndex(0)));
         let Some(first) = next else { return };
+
         repairs.behind = first.index;
         if repairs.in_vain > TIMEOUT && self.may_replace_log(leader) {
             self.want_snapshot(first, out);
@@ -90,6 +92,7 @@ impl Core {
         if let Some(heartbeat) = heartbeat {
             return self.ask_sender(heartbeat, first, out);
         }
+
         for member in
             self.membership().members().into_iter().filter(|member| *member != self.config.me.node)
         {
@@ -179,6 +182,7 @@ impl Core {
                 return;
             }
         };
+
         // A node that forgot this term could still get the entry from an earlier leader.
         self.persist_hard_state_if_changed(out);
         let after = if lacks { self.everything_so_far() } else { IoId::NOTHING };
@@ -258,6 +262,7 @@ impl Core {
             }
             return; // The disk has got them before.
         }
+
         let in_memory = |id: LogId| match self.log.payload(id.index) {
             View::Ready(payload) if self.log.holds(id) => {
                 Some(Entry { id, payload: payload.clone() })

@@ -50,10 +50,12 @@ impl Core {
                 admitted += 1;
             }
         }
+
         let admitted = &mut proposals[..admitted];
         if admitted.is_empty() {
             return;
         }
+
         let entries = self.append_as_leader(
             admitted.iter_mut().map(|proposal| Payload::Command(take(&mut proposal.command))),
             out,
@@ -64,6 +66,7 @@ impl Core {
                 last: last.id.index,
             }));
         }
+
         for (proposal, entry) in admitted.iter().zip(entries.iter()) {
             out.push(Effect::Proposed { ticket: proposal.ticket, id: entry.id });
         }
@@ -97,6 +100,7 @@ impl Core {
             return false;
         };
         let fits = command.len() as u64 <= self.config.limits.command_bytes_max;
+
         // A node answers a forwarded command when it applies it. A removed node never does, even if
         // it has missed its removal.
         let forwards = self.config.forward_proposals && fits && !self.is_unfed;
@@ -144,6 +148,7 @@ impl Core {
         if holds_back {
             return Err(RequestError::Busy);
         }
+
         let uncommitted_bytes = leader.uncommitted_bytes.saturating_add(bytes);
         let is_full =
             uncommitted_bytes.saturating_add(self.unapplied_bytes) > limits.uncommitted_bytes_max;
@@ -151,6 +156,7 @@ impl Core {
             self.note_bound(Limit::UncommittedBytes, out);
             return Err(RequestError::Busy);
         }
+
         leader.uncommitted_bytes = uncommitted_bytes;
         self.bound.release(Limit::CommandBytes);
         self.bound.release(Limit::UncommittedBytes);
@@ -247,12 +253,14 @@ impl Core {
                 None => progress.probe_behind(head),
             }
         }
+
         if progress.snapshot().is_some()
             && self.has_snapshot_for(to)
             && let Some((last, offset)) = progress.take_wanted_part()
         {
             out.push(Effect::ReadPart { to, last, offset });
         }
+
         let (last, room) = (self.log.last().index, self.room());
         let mut cut_by = progress.bound[1];
         while progress.may_send(last, room) {
@@ -401,6 +409,7 @@ impl Core {
             refuse(Refusal::Malformed, out); // Each log begins there.
             return;
         }
+
         // Its disk has lost them, or the earlier process of a renewed member has answered for the
         // empty folder.
         let has_lost = prev <= progress.matched;
@@ -409,6 +418,7 @@ impl Core {
             MatchNeverLowered,
             has_lost = has_lost && !self.members.current.is_voter(answer.from.node)
         );
+
         if has_lost {
             let acknowledged = progress.forget_matched();
             out.push(Effect::Observe(Observation::FollowerLostEntries {
@@ -416,6 +426,7 @@ impl Core {
                 acknowledged,
             }));
         }
+
         let is_purged = prev <= self.log.head().index;
         mutant!(self.config, SnapshotNeverSent, is_purged = false);
         if is_purged {
@@ -424,6 +435,7 @@ impl Core {
             self.replicate(out);
             return;
         }
+
         let bound =
             LogId { term: hint.term, index: hint.index.min(prev.prev()).min(progress.next.prev()) };
         let agreed_at_most = self.log.last_not_above(bound).index;
@@ -460,6 +472,7 @@ impl Core {
             refuse(Refusal::Malformed, out);
             return;
         }
+
         let repairs = self.repairs(answer.from.node, matched);
         if matched.0 > 0 && !repairs {
             self.note_matched(answer, matched, out);
@@ -467,6 +480,7 @@ impl Core {
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
+
         leader
             .progress_mut(answer.from.node)
             .filter(|_| !repairs)
@@ -480,6 +494,7 @@ impl Core {
                 progress.heartbeat_answered(answer.round, tail);
             }
         });
+
         let round = leader.round;
         // Half an interval, because the answers to two heartbeats may arrive closer together than
         // those have left.
@@ -496,6 +511,7 @@ impl Core {
             let check = Body::Append { prev, entries: Entries::default(), commit: self.commit };
             self.send(answer.from.node, answer.session, round, check, IoId::NOTHING, out);
         }
+
         self.acknowledge_round(now, answer.from.node, answer.round, out);
         // This sends something if a probe is due, if the answer made room in a pipeline, or if a
         // missing payload has been read back.

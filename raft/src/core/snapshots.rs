@@ -238,6 +238,7 @@ impl Core {
             // again.
             return;
         }
+
         // A crash may take the term from the log, and leave a snapshot or a database with entries
         // of that term.
         if last.term > self.hard.term {
@@ -245,6 +246,7 @@ impl Core {
         }
         self.snapshot = self.snapshot.max(last);
         self.lacks = self.lacks.filter(|lacks| lacks.index > last.index);
+
         let was_damaged = self.log.is_damaged();
         if last.index > self.commit {
             self.persist_hard_state_if_changed(out);
@@ -267,11 +269,13 @@ impl Core {
             }
             self.commit_to(last.index, out);
         }
+
         // The node's own hashes are wrong after an entry that was damaged when it started.
         self.log.know_hash(last.index, hash);
         if was_damaged {
             self.report_repair(last, out);
         }
+
         if let Some(asked) = asked.filter(|asked| asked.term == self.hard.term) {
             if let Role::Follower(follower) = &mut self.role {
                 (follower.tail, follower.gap) = (follower.tail.max(last.index), None);
@@ -316,6 +320,7 @@ impl Core {
         let is_known = part.last.index <= self.commit
             && self.lacks.is_none_or(|lacks| lacks.index > part.last.index);
         mutant!(self.config, OldSnapshotInstalled, is_known = false);
+
         if is_known {
             // The follower got these entries meanwhile. They are committed, so both logs have them.
             let after = self.everything_so_far();
@@ -376,6 +381,7 @@ impl Core {
             }
             return;
         }
+
         if damaged && last.term == Term(0) {
             return progress.asks_again();
         }
@@ -384,6 +390,7 @@ impl Core {
             progress.feed_snapshot(newest);
             out.push(Effect::SnapshotDamaged { last });
         }
+
         if is_present && (damaged || progress.part_arrived(offset)) {
             self.acknowledge_round(now, answer.from.node, answer.round, out);
             self.replicate(out);
@@ -416,6 +423,7 @@ impl Core {
         let Role::Leader(leader) = &mut self.role else { return };
         let round = leader.round;
         let Some(progress) = leader.progress_mut(to) else { return };
+
         match part {
             Some(part) if progress.part_leaves(&part) => {
                 let (session, next) = (progress.session, progress.take_wanted_part());

@@ -64,6 +64,7 @@ fn writes_from_before_a_truncation_prove_only_their_own_entries_that_are_left() 
         core.handle(LocalTime(0), Input::Message { from: from.node, message }, &mut Vec::new());
         core.io.last
     };
+
     let id = |index| if index == 0 { LogId::default() } else { LogId::new(1, index) };
     for ended in 0..=4 {
         let members = Configuration::of_voters([1, 2, 3].map(NodeId)).expect("three voters");

@@ -106,11 +106,13 @@ impl Core {
         if !members.has_witnesses() {
             return self.commit;
         }
+
         let stored = |node: NodeId| match leader.progress(node) {
             _ if members.is_witness(node) => LogIndex(0),
             Some(progress) => progress.matched,
             None => self.io.log.index,
         };
+
         // The voters that have least are the worst quorum, and the best of them decides.
         let of_worst_quorum = |voters: &[NodeId]| {
             let mut stored: Vec<LogIndex> = voters.iter().copied().map(stored).collect();

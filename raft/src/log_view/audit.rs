@@ -27,6 +27,7 @@ impl LogView {
             fetched_bytes += if self.cache.is_fetched(index) { length } else { 0 };
             damaged += u64::from(slot.payload_bytes == LOST);
         }
+
         if !self.lost.is_sorted() {
             return Err("found damaged entries out of order".to_owned());
         }

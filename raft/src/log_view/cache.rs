@@ -151,6 +151,7 @@ impl LogView {
         ) else {
             return;
         };
+
         let before = self.cache.bytes;
         for StoredEntry { id, payload } in entries {
             let Some(position) = self.position(id.index) else { continue };
@@ -160,6 +161,7 @@ impl LogView {
             {
                 continue;
             }
+
             if let Some(payload) = payload {
                 self.cache.bytes += payload.len_bytes();
                 self.payloads.set(position, Some(payload));
@@ -172,6 +174,7 @@ impl LogView {
                 lost(id);
             }
         }
+
         let bytes = self.cache.bytes - before;
         if bytes > 0 {
             self.cache.fetched_bytes += bytes;
@@ -257,6 +260,7 @@ mod tests {
         log.fill(other, |_| ());
         log.truncate(LogIndex(2));
         assert_eq!((ready(&log), log.cached_bytes()), (vec![1, 2], 8));
+
         log.append(&Entry {
             id: LogId::new(2, 3),
             payload: Payload::Command(Bytes::from_static(b"new")),

@@ -358,6 +358,7 @@ impl LogView {
             known_before: self.known_before,
             ..Self::behind(through)
         };
+
         for slot in self.slots.iter().skip(gone) {
             rest.last = LogId { term: slot.term, index: rest.last.index.next() };
             rest.slots.push(slot.clone());
@@ -564,12 +565,14 @@ mod tests {
                 (head, whole.last(), 9 - through),
                 "behind {through}"
             );
+
             for index in (through + 1..=9).map(LogIndex) {
                 let all = |log: &LogView| {
                     (log.id_at(index), log.hash_at(index), log.payload_bytes(index))
                 };
                 assert_eq!((all(&rest), rest.payload(index)), (all(&whole), whole.payload(index)));
             }
+
             assert_eq!(
                 (rest.term_at(head.index), rest.hash_at(head.index)),
                 (Some(head.term), whole.hash_at(head.index))
@@ -594,6 +597,7 @@ mod tests {
                     .map(|(id, _)| id)
                     .eq((through + 1..=9).filter_map(|index| whole.id_at(LogIndex(index))))
             );
+
             rest.truncate(LogIndex(through + 1));
             assert_eq!(rest.len(), usize::from(through < 9));
             rest.truncate(LogIndex(0));
@@ -632,6 +636,7 @@ mod tests {
             };
             StoredEntry { id, payload: Some(payload) }
         };
+
         let lost = |index| StoredEntry { payload: None, ..stored(index) };
         let mut early = LogView::default();
         for (id, payload) in whole.iter() {
@@ -642,11 +647,13 @@ mod tests {
                 _ => early.append_damaged(id),
             }
         }
+
         let mut late = whole.clone();
         late.evict(LogIndex(4), 4);
         late.fill(vec![lost(4)], |_| ());
         late.fill(vec![lost(1), lost(2)], |_| ());
         assert_eq!(late.lost_behind(LogIndex(1)), Some(LogId::new(1, 2)));
+
         let known = (1..=25_u64).map(|both| {
             let mut log = early.clone();
             for index in [both % 5 + 1, both.div_ceil(5)].map(LogIndex) {
@@ -654,6 +661,7 @@ mod tests {
             }
             log
         });
+
         for mut log in known.chain([early.clone(), late]) {
             assert_eq!(
                 (log.lost_behind(LogIndex(2)), log.lost_behind(LogIndex(4))),

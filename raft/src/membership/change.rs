@@ -189,6 +189,7 @@ impl Change {
         {
             return Err(ChangeError::OtherMembers);
         }
+
         let named =
             || [&self.voters, &self.witnesses, &self.learners, &self.gone].into_iter().flatten();
         let addressed = self.addresses.iter().map(|(node, _)| *node);
@@ -199,6 +200,7 @@ impl Change {
                 return Err(ChangeError::Twice(node));
             }
         }
+
         if let Some(node) = self.gone.iter().find(|node| !now.contains(**node)) {
             return Err(ChangeError::NoMember(*node));
         }
@@ -212,6 +214,7 @@ impl Change {
         {
             return Err(ChangeError::OtherKind(*node));
         }
+
         let stay = |nodes: &[NodeId]| {
             nodes
                 .iter()
@@ -219,11 +222,13 @@ impl Change {
                 .filter(|node| !named().any(|named| named == node))
                 .collect::<Vec<_>>()
         };
+
         let voters =
             stay(&now.voters).into_iter().chain(self.voters.iter().chain(&self.witnesses).copied());
         let learners = stay(&now.learners).into_iter().chain(self.learners.iter().copied());
         let next = Configuration::from_parts(voters, [], learners)?;
         let next = self.describe(next, now)?;
+
         // Renewed members have no vote for a while, and all others keep their present places until
         // then.
         let stays = |node: &NodeId| !self.renewed.contains(node) || now.is_witness(*node);
@@ -249,6 +254,7 @@ impl Change {
         {
             return Err(ChangeError::Unknown(*node));
         }
+
         for node in next.members() {
             let begins_anew = !now.contains(node) || self.renewed.contains(&node);
             if begins_anew && !self.has_only_roles {
@@ -258,6 +264,7 @@ impl Change {
                 next.describe(Detail { node, incarnation, is_witness, address });
             }
         }
+
         for (node, address) in &self.addresses {
             if !next.contains(*node) {
                 return Err(ChangeError::Unknown(*node));
@@ -330,12 +337,14 @@ mod tests {
         assert!(
             four.is_voter(NodeId(4)) && four.is_witness(NodeId(4)) && !four.is_witness(NodeId(3))
         );
+
         let renewed = Change::default()
             .renewed(NodeId(4))
             .at(NodeId(4), "a:1")
             .apply_to(&four)
             .expect("a member");
         assert!(renewed.is_witness(NodeId(4)));
+
         for change in [Change::default().voter(NodeId(4)), Change::default().learner(NodeId(4))] {
             assert_eq!(change.apply_to(&four), Err(ChangeError::OtherKind(NodeId(4))));
         }
@@ -343,6 +352,7 @@ mod tests {
             Change::default().witness(NodeId(3)).apply_to(&four),
             Err(ChangeError::OtherKind(NodeId(3)))
         );
+
         let gone = Change::default().without(NodeId(4)).apply_to(&renewed).expect("a member");
         let back = Change::default().voter(NodeId(4)).apply_to(&gone).expect("a new member");
         assert!(!back.is_witness(NodeId(4)));
@@ -399,6 +409,7 @@ mod tests {
             refused(change().at(NodeId(2), "a:1").at(NodeId(2), "a:2")),
             ChangeError::Twice(NodeId(2))
         );
+
         for none in ["", "a", "a:", ":1", "a:0", "a:65536", "a:+1", "a b:1", "::1:7000", "a:1\n"] {
             assert_eq!(
                 refused(change().at(NodeId(2), none)),

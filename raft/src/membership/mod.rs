@@ -291,12 +291,14 @@ impl Configuration {
         if lacks(&self.voters, &to.voters) + lacks(&to.voters, &self.voters) <= 1 {
             return to.clone();
         }
+
         let mut later: Vec<NodeId> =
             to.learners.iter().copied().filter(|node| self.voters.contains(node)).collect();
         if later.is_empty() {
             let joint = Self { outgoing: self.voters.clone(), details: None, ..to.clone() };
             return joint.with_details_of(to, self);
         }
+
         if later.len() == lacks(&self.voters, &to.voters) && lacks(&to.voters, &self.voters) == 0 {
             later.pop();
         }

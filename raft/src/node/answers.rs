@@ -129,6 +129,7 @@ impl<S: StateMachine> Running<S> {
             };
             out.push(Effect::Reply { to: ticket, reply });
         }
+
         if self.core.leader().is_none() {
             self.waiting.leadership_ended();
         }

@@ -306,6 +306,7 @@ impl<S: StateMachine> Node<S> {
             running.publish(applied, out);
         }
         running.core.note_unapplied(running.seat.unapplied_bytes);
+
         if let Some(begun) = job.saved {
             self.begin_snapshot(now, begun, out);
             // That snapshot has reset the schedule, and lacks the commands of this job.
@@ -364,6 +365,7 @@ impl<S: StateMachine> Running<S> {
         if seat.applier.is_none() || !seat.next.is_empty() {
             return;
         }
+
         let next = seat.applied().next();
         if next <= core.commit_index() {
             match core.log().payload(next) {
@@ -376,6 +378,7 @@ impl<S: StateMachine> Running<S> {
                 View::Damaged(id) => core.lack(id),
             }
         }
+
         if pace == Pace::Simulated
             && seat.due.is_none()
             && (!seat.next.is_empty() || self.snapshots.may_take(seat.applied()))
@@ -407,6 +410,7 @@ impl<S: StateMachine> Running<S> {
         if self.seat.here().is_some_and(|applier| applier.witness().is_some()) {
             return; // Nothing happened.
         }
+
         let command = match outcome {
             Outcome::Applied { session, sequence, .. } => Some((session, sequence)),
             _ => None,
@@ -416,6 +420,7 @@ impl<S: StateMachine> Running<S> {
         if let Some(limit) = began {
             out.observe(Observation::LimitBound { limit });
         }
+
         if expired > 0 {
             out.observe(Observation::SessionsExpired { index: id.index, count: expired });
         }

@@ -61,6 +61,7 @@ impl<S: StateMachine> Node<S> {
             ("the commit index", core.commit_index()),
             ("the end of the log", core.log().last().index),
         ];
+
         // A node that waits for a snapshot has nothing but its log.
         let order = if core.lacks_state() { &order[3..] } else { &order[..] };
         if let Some([(first, one), (second, other)]) =
@@ -68,10 +69,12 @@ impl<S: StateMachine> Node<S> {
         {
             return Err(format!("found {first} at {one}, after {second} at {other}"));
         }
+
         ensure!(
             core.lacks().is_none_or(|id| id.index > applied),
             "found a node that asks for an entry that it has applied"
         );
+
         let is_due = applied < core.commit_index()
             && matches!(core.log().payload(applied.next()), View::Ready(_));
         ensure!(
@@ -85,6 +88,7 @@ impl<S: StateMachine> Node<S> {
             running.holds_rotation() || !self.store.holds_rotation(),
             "found a log that waits, and no snapshot that needs it"
         );
+
         // Beside those that are retained, the core may offer an old one, and each follower or
         // backup may be getting one.
         let retained = self.config.raft.snapshots.retained as usize;
@@ -97,6 +101,7 @@ impl<S: StateMachine> Node<S> {
             kept <= kept_max || core.lacks_state() || running.snapshots.is_restoring(),
             "found {kept} snapshots on the disk, expected at most {kept_max}"
         );
+
         for (to, last, _) in core
             .shipments()
             .filter(|(to, _, bytes)| *bytes > 0 && !core.membership().is_witness(*to))
@@ -106,6 +111,7 @@ impl<S: StateMachine> Node<S> {
                 "found the snapshot up to {last} removed, and node {to} is getting it"
             );
         }
+
         let named = SnapshotHeader::decode(&running.snapshots.newest())
             .map(|header| header.last.index)
             .unwrap_or_default();
@@ -113,6 +119,7 @@ impl<S: StateMachine> Node<S> {
             named >= core.log().head().index || core.lacks_state(),
             "found a purge that names the snapshot up to index {named}"
         );
+
         if let Role::Leader(leader) = core.role()
             && self.pace == Pace::Simulated
             && applied >= leader.term_start
@@ -126,6 +133,7 @@ impl<S: StateMachine> Node<S> {
                 "found {found} bytes of commands that are not applied, expected at most {most}"
             );
         }
+
         let keeps_state =
             core.is_witness() && running.is_other_kind() && core.present_members().0 < applied;
         ensure!(!keeps_state || core.is_ahead_of_members(), "found a witness with a state machine");
@@ -160,6 +168,7 @@ impl<S: StateMachine> Node<S> {
                 running.snapshots.garbage() + self.store.purged_segments(),
             ),
         ];
+
         let is_receiving =
             running.snapshots.in_flight().is_some_and(|snapshot| snapshot.work == Work::Receiving);
         let is_due = running.snapshots.schedule.is_due(running.seat.applied());
@@ -173,6 +182,7 @@ impl<S: StateMachine> Node<S> {
                 usize::try_from(leader.uncommitted_bytes).unwrap_or(usize::MAX),
             ));
         }
+
         match waits.into_iter().find(|(_, count)| *count > 0) {
             Some((what, count)) => {
                 Err(format!("found {count} {what}, expected none in an idle node"))
@@ -207,6 +217,7 @@ impl<S: StateMachine> Node<S> {
                 | Owner::Unknown => {}
             }
         }
+
         let kinds = [
             ("segments", segments, self.store.segments()),
             ("snapshots", snapshots, running.snapshots.kept.count()),
@@ -214,6 +225,7 @@ impl<S: StateMachine> Node<S> {
             ("parts of snapshots", parts, 1),
             ("unfinished files", unfinished, 0),
         ];
+
         match kinds.into_iter().find(|(_, found, expected)| found > expected) {
             Some((what, found, expected)) => {
                 Err(format!("found {found} {what} on the disk, expected at most {expected}"))

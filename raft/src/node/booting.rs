@@ -178,9 +178,11 @@ impl<S: StateMachine> Node<S> {
             Next::Starts(booting, restored) => (booting.recovered, booting.skipped, Some(restored)),
             Next::StartsEmpty(recovered, skipped) => (*recovered, skipped, None),
         };
+
         skipped
             .iter()
             .for_each(|(last, _)| out.observe(Observation::SnapshotDropped { last: *last }));
+
         // An outdated database may still be the newest state that can be read.
         let persisted =
             skipped.first().and_then(|_| persisted::restore(&self.config, &recovered.log));
@@ -224,6 +226,7 @@ impl<S: StateMachine> Node<S> {
             hard_state, mut log, torn_bytes, snapshots, snapshot_parts, published, ..
         } = recovered;
         let is_lost = restored.is_none() && log.head().index > LogIndex(0);
+
         // Nothing else has the state that is lost, and the next start may be able to read it.
         let helps = |last: LogId| {
             fits(&log, last) && (is_lost || !skipped.contains(&(last, Condition::Damaged)))
@@ -240,6 +243,7 @@ impl<S: StateMachine> Node<S> {
             }
             None => (log.last(), log.hash_at(log.last().index).unwrap_or_default()),
         };
+
         out.observe(Observation::Recovered {
             term: hard_state.term,
             vote: hard_state.vote,
@@ -247,6 +251,7 @@ impl<S: StateMachine> Node<S> {
             hash,
             torn_bytes,
         });
+
         let boot = Boot { now, ..self.boot };
         let applier = applier.map_or_else(
             || Applier::new(self.config.machine.fresh(), &self.config.raft.limits),
@@ -275,6 +280,7 @@ impl<S: StateMachine> Node<S> {
             bound: Bound::default(),
             forwards_max: self.config.raft.limits.forwards_max as usize,
         }));
+
         if let Some(header) = restored {
             self.take_over(now, None, &header, None, out);
         } else if let (Some(header), NodePhase::Running(running)) = (lost, &mut self.phase) {

@@ -117,6 +117,7 @@ impl<S: StateMachine> Node<S> {
         if asked.is_some() {
             running.snapshots.answer(header.last.index, out);
         }
+
         let Running { core, outbox, waiting, snapshots, .. } = &mut **running;
         snapshots.publish(header);
         let input = SnapshotInput::Restored { asked, last: header.last, hash: header.hash };
@@ -128,6 +129,7 @@ impl<S: StateMachine> Node<S> {
         if core.commit_index() >= header.last.index {
             core.know_members(header.last.index, &header.members);
         }
+
         let is_news = match applier {
             Some(applier) if mutant!(self.config.raft, OldSnapshotInstalled) => {
                 running.seat.replace(*applier);
@@ -143,6 +145,7 @@ impl<S: StateMachine> Node<S> {
             Some(_) => false,
             None => true,
         };
+
         if let Some(applier) =
             running.seat.here().filter(|applier| is_news && applier.witness().is_none())
         {
@@ -151,11 +154,13 @@ impl<S: StateMachine> Node<S> {
                 digest: applier.digest(),
             });
         }
+
         // The state may come from a database. Followers and `squall wal revive` need a snapshot of
         // the purged entries.
         let is_offered =
             running.core.log().head().index > LogIndex(0) && running.core.snapshot() == header.last;
         let is_uncovered = is_offered && running.snapshots.kept.len_of(header.last).is_none();
+
         // A database with light snapshots covers them itself, once it has persisted a state that
         // came from a file.
         let is_uncovered = if running.snapshots.is_light() {
@@ -163,6 +168,7 @@ impl<S: StateMachine> Node<S> {
         } else {
             is_uncovered
         };
+
         if running.core.log().is_damaged() || is_uncovered {
             running.snapshots.schedule.take_soon();
         }
@@ -181,19 +187,23 @@ impl<S: StateMachine> Node<S> {
         }
         self.take_snapshot_if_due(now, out);
         let NodePhase::Running(running) = &mut self.phase else { return };
+
         let Running { core, outbox, waiting, snapshots, .. } = &mut **running;
         while let Some(answer) = snapshots.take_answer() {
             let mut sink = EffectSink { store: &mut self.store, outbox, waiting, snapshots, out };
             core.handle(now, core::Input::Snapshot(answer), &mut sink);
         }
+
         if core.membership().has_witnesses() {
             self.feed_witnesses(now, out);
         }
         let NodePhase::Running(running) = &mut self.phase else { return };
+
         running.snapshots.backups.expire(now);
         if running.snapshots.room() == Room::Short && !running.snapshots.has_streams {
             running.snapshots.backups.release();
         }
+
         // Before the next file is begun, because the disk may have no room for both.
         if running.snapshots.has_surplus(self.config.raft.snapshots.retained)
             && running.may_remove_snapshots()

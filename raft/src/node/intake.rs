@@ -66,6 +66,7 @@ impl<S: StateMachine> Node<S> {
             out.push(Effect::Reply { to: id, reply: Reply::Refused(Refused::NotReady) });
             return None;
         };
+
         let command = match request {
             Request::Campaign => {
                 self.step(now, core::Input::Campaign { ticket: id }, out);
@@ -156,6 +157,7 @@ impl<S: StateMachine> Node<S> {
                 Command::Session { session, sequence, first_outstanding, command }
             }
         };
+
         let may_forward =
             self.config.raft.forward_proposals && running.may_forward(now, id, &command, out);
         Some(Proposal { ticket: id, command: command.encode(), may_forward })
@@ -190,6 +192,7 @@ impl<S: StateMachine> Running<S> {
             }
             return false;
         }
+
         self.bound.release(Limit::Forwards);
         self.waiting.offer(now, session, sequence, ticket);
         true

@@ -118,6 +118,7 @@ impl<S: StateMachine> Node<S> {
             |last| core.is_sending(last),
             |last| snapshots.backups.holds(last),
         );
+
         // A follower without room ignores the first part. The log must not grow for it, and a later
         // state may be smaller.
         for (to, sent) in Vec::from_iter(core.ignored_transfers()) {
@@ -126,6 +127,7 @@ impl<S: StateMachine> Node<S> {
                 snapshots.sending.want(Wanted { to, last: sent, offset: 0 });
             }
         }
+
         while let Some(to) =
             snapshots.take_wanted_in_vain(|node| !core.membership().is_witness(node))
         {

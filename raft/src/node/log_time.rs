@@ -59,11 +59,13 @@ impl<S: StateMachine> Node<S> {
         if !matches!(running.core.role(), Role::Leader(_)) {
             return;
         }
+
         let (term, written) = (running.core.hard_state().term, running.written);
         if written.term != term || !running.seat.here().is_none_or(Applier::has_sessions) {
             running.written = Written { term, at: now, index: LogIndex(0) };
             return;
         }
+
         let passed_ns = now.0.saturating_sub(written.at.0);
         // One at a time, or a slow cluster would fall behind by these entries alone.
         let is_due = passed_ns >= expiry_ns / PARTS && written.index <= running.seat.applied();

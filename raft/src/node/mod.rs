@@ -226,6 +226,7 @@ impl<S: StateMachine> Process for Node<S> {
             Input::Request { id, request } => self.on_request(now, id, request, out),
             Input::Requests(requests) => self.on_requests(now, requests, out),
         }
+
         // Not only on timers: each round of reads postpones a leader's timer.
         if self.config.raft.session_expiry_ns > 0 {
             self.write_time(now, out);
@@ -414,6 +415,7 @@ impl<S: StateMachine> Node<S> {
         if self.identity_done(now, op, result, out) {
             return true;
         }
+
         match &mut self.phase {
             NodePhase::Restoring(_) => {
                 self.restore_on(now, op, result, out);
@@ -476,6 +478,7 @@ impl<S: StateMachine> Node<S> {
         } else {
             running.prepare_job(now, &self.config.raft, self.pace, &mut self.store);
         }
+
         if !running.waiting.is_idle() {
             running.answer_queries(self.answerable.as_mut(), out);
             running.give_up_what_a_leadership_left(out);
@@ -485,10 +488,12 @@ impl<S: StateMachine> Node<S> {
                 out,
             );
         }
+
         if running.is_other_kind() {
             self.change_kind(out);
         }
         let NodePhase::Running(running) = &mut self.phase else { return };
+
         let Running { core, seat, outbox, waiting, snapshots, .. } = &mut **running;
         let mut sink = EffectSink { store: &mut self.store, outbox, waiting, snapshots, out };
         core.note_applied(seat.applied(), &mut sink);
@@ -597,6 +602,7 @@ impl<S: StateMachine> Running<S> {
                     break;
                 }
             };
+
             let id = LogId { term: self.core.log().term_at(index).unwrap_or_default(), index };
             let Some(applier) = self.seat.here_mut() else { break };
             let applied = Applied::by(applier, id, payload);

@@ -98,6 +98,7 @@ impl<S: StateMachine> Node<S> {
             .copied()
             .filter(|node| !self.lacking.details.contains(node))
             .collect();
+
         // The others do not answer a successor's request for votes either.
         let is_able = |node: &NodeId| {
             knowing.contains(node)
@@ -120,6 +121,7 @@ impl<S: StateMachine> Node<S> {
                 .iter()
                 .any(|set| set.contains(&node))
         };
+
         // A member without a vote need not understand its own removal. It may have been added by
         // mistake.
         let stays = |node: NodeId| {

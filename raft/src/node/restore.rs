@@ -91,6 +91,7 @@ impl<S: StateMachine> Restore<S> {
                     }
                 }
             }
+
             if let Some((header, restoring)) =
                 self.state.take_if(|(_, restoring)| restoring.is_whole())
             {

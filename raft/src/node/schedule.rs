@@ -68,6 +68,7 @@ impl Schedule {
         let Some(position) = members.iter().position(|node| *node == config.me.node) else {
             return;
         };
+
         let share = |whole: u64| whole.saturating_mul(position as u64) / members.len() as u64;
         if self.turn != NEVER && !self.is_due(from) {
             let shift = share(entries);
@@ -78,6 +79,7 @@ impl Schedule {
                     .min(self.latest.0.saturating_add(entries)),
             );
         }
+
         // No member knows the bytes before its latest snapshot. So each one has a period of its own
         // length.
         if bytes > 0 {

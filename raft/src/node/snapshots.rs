@@ -243,6 +243,7 @@ impl<S: StateMachine> Snapshots<S> {
         self.garbage.extend(
             self.draft.take().filter(|draft| draft.has_file).map(|draft| part_name(draft.last)),
         );
+
         let before = std::mem::replace(&mut self.schedule, Schedule::behind(config, last.index));
         match &mut self.light {
             Some(light) if saving.is_none() => {
@@ -257,6 +258,7 @@ impl<S: StateMachine> Snapshots<S> {
                 self.garbage.extend(self.reserve.release());
             }
         }
+
         self.garbage.extend(self.begun.take().map(|(last, _)| part_name(last)));
         let Some(saving) = saving else { return false };
         mutant!(
@@ -266,6 +268,7 @@ impl<S: StateMachine> Snapshots<S> {
         );
         let mut bytes = Vec::new();
         put_record(&header.encode(), &mut bytes);
+
         let source = Source::State(Box::new(saving), bytes.into());
         self.draft =
             Some(Draft { last, bytes: 0, unsynced: 0, has_file: true, step: Step::Create, source });
@@ -479,6 +482,7 @@ impl<S: StateMachine> Snapshots<S> {
                 .next()
                 .or_else(|| self.streams.counting().map(|_| stream::pause()));
         };
+
         let file = draft.file();
         match &mut draft.step {
             Step::Create => Some(DiskOp::Create { file }),
@@ -534,6 +538,7 @@ impl<S: StateMachine> Snapshots<S> {
             let part = Some(Box::new(SnapshotPart { last, file_bytes, offset, bytes }));
             return News::Input(SnapshotInput::Read { to, part });
         }
+
         let file_bytes =
             self.kept.undamaged().find(|(kept, _)| *kept == last).map(|(_, bytes)| bytes);
         let part = match (result, file_bytes) {
@@ -571,10 +576,12 @@ impl<S: StateMachine> Snapshots<S> {
             }
             return None;
         }
+
         let Some(draft) = self.draft.as_mut() else {
             return self.streams.count().map(News::Counted);
         };
         let Ok(reply) = result else { return Some(self.give_up()) };
+
         match &mut draft.step {
             Step::Create => draft.step = Step::Write,
             Step::Write | Step::Persist => {}
@@ -629,6 +636,7 @@ impl<S: StateMachine> Snapshots<S> {
         if matches!(draft.step, Step::Restore(_)) {
             self.kept.forget(draft.last); // It is damaged.
         }
+
         // An earlier snapshot of the same state stays whole.
         let is_kept = self.kept.len_of(draft.last).is_some();
         self.garbage.extend(
@@ -638,6 +646,7 @@ impl<S: StateMachine> Snapshots<S> {
                 .chain([draft.file()])
                 .filter(|_| draft.has_file),
         );
+
         if self.kept.count() == 0 {
             self.reserve.want_again()
         } else {
@@ -678,6 +687,7 @@ impl<S: StateMachine> Snapshots<S> {
             self.asked.is_empty() || self.is_taking() || self.schedule.is_due(applied),
             "found a request for a snapshot, and none due"
         );
+
         let is_kept =
             |file: &FileName| parse_name(file).is_some_and(|last| self.kept.len_of(last).is_some());
         ensure!(
@@ -763,6 +773,7 @@ impl<S: StateMachine> Snapshots<S> {
         let Some((header, mut new)) = arriving.take_restored().filter(|_| follows) else {
             return Some(self.give_up());
         };
+
         self.receives_file = new.witness().is_some();
         if self.receives_file
             || new.applied() > old.applied()

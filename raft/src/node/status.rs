@@ -18,6 +18,7 @@ impl<S: StateMachine> Node<S> {
         let (cluster, id) = (self.config.raft.cluster, self.config.raft.me.node);
         let starting = Status { cluster, id, snapshot_bytes_done, ..Status::default() };
         let Some(core) = self.core() else { return starting };
+
         let last_index = core.log().last().index;
         let since = |then: LocalTime| Some(Duration::from_nanos(now.0.saturating_sub(then.0)));
         let mut members = Member::all_of(core.membership());
@@ -42,6 +43,7 @@ impl<S: StateMachine> Node<S> {
                 Role::Follower(_) | Role::PreCandidate(_) | Role::Candidate(_) => {}
             }
         }
+
         Status {
             role: Some(core.role().kind()),
             term: core.hard_state().term,

@@ -127,6 +127,7 @@ impl<S: StateMachine> Streams<S> {
             first,
             end,
         };
+
         self.count_on(Stream {
             last: header.last,
             reader: Held::Own(reader.into()),
@@ -290,6 +291,7 @@ impl<S: StateMachine> Reader<S> {
             self.record = if offset < *place { self.first.clone() } else { Bytes::new() };
             (self.end, self.saving.next) = (*place, next.clone());
         }
+
         let (mut bytes, goal) = (Vec::new(), offset.saturating_add(len));
         while offset < goal && (offset < self.end || self.advance().is_some()) {
             let (begin, stop) = (self.end - self.record.len() as u64, goal.min(self.end));

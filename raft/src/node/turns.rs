@@ -61,12 +61,14 @@ impl Turns {
         if batch.is_some() || batches_bytes > 0 {
             self.calm = 0;
         }
+
         let is_at_rest = self.calm >= CALM;
         if being_written >= if is_at_rest { PIECES_MAX } else { 1 }
             || batch.is_some_and(|batch| *self.batch.get_or_insert(batch) == batch)
         {
             return None;
         }
+
         (self.batch, self.log_end, self.calm) = (None, Some(log_end), self.calm.saturating_add(1));
         let len = if is_at_rest {
             LONG

@@ -161,6 +161,7 @@ mod tests {
             waiting.offer(at, session, 7, RequestId(ticket));
         }
         waiting.offer(at, session, 8, RequestId(4));
+
         // The third command gets a place in this node's log.
         [1, 2, 4].into_iter().for_each(|ticket| waiting.add_forward(RequestId(ticket)));
         waiting.offer(at, session, 9, RequestId(5));

@@ -37,6 +37,7 @@ impl<S: StateMachine> Node<S> {
         let ((since, members), me) = (running.core.present_members(), self.config.raft.me);
         let now = members.incarnation(me.node).max(me.incarnation);
         let Some(applier) = running.seat.here_mut() else { return };
+
         match applier.witness() {
             // The change may still be undone until it is applied.
             None if since <= applier.applied() && !running.core.is_ahead_of_members() => {

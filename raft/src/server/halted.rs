@@ -95,6 +95,7 @@ impl fmt::Display for Halted {
             let remedy = if self.has_handle { REJOIN } else { RENEW };
             return write!(f, "{finding}. If that is lost, {remedy}");
         }
+
         f.write_str(self.reason)?;
         self.machine.iter().try_for_each(|words| write!(f, ": {words}"))?;
         if let Some(cause) = &self.store {
@@ -107,12 +108,14 @@ impl fmt::Display for Halted {
                  that store"
             );
         }
+
         let is_disk = matches!(self.error, Some(StoreError::Disk { .. }));
         match (&self.failure, &self.error) {
             (Some(failure), _) if is_disk => write!(f, ": {failure}")?,
             (_, Some(error)) => write!(f, ": {error}")?,
             (_, None) => {}
         }
+
         if let Some(folder) = &self.folder {
             if self.error.as_ref().is_some_and(|error| error.file().is_some()) {
                 write!(f, ", in {}", folder.display())?;
@@ -306,6 +309,7 @@ mod tests {
             error: None,
             ..missing.clone()
         };
+
         for server in [
             refused(Objection::OtherFolder),
             refused(Objection::OlderCopy),

@@ -80,6 +80,7 @@ where
         if acceptor.unidentified.available_permits() == 0 {
             acceptor.crowded.notify_one();
         }
+
         // The semaphore is never closed. While all places are taken, new connections wait in the
         // system's backlog.
         let Ok(place) = Arc::clone(&acceptor.unidentified).acquire_owned().await else {
@@ -91,6 +92,7 @@ where
             shared.env.sleep_until(shared.env.now().plus_ns(shared.limits.redial_min_ns)).await;
             continue;
         };
+
         let acceptor = Arc::clone(&acceptor);
         entrance.spawn(async move {
             let identified = acceptor.receive(stream).await;
@@ -114,6 +116,7 @@ impl<S: StateMachine + Send + 'static, E: Env> Acceptor<S, E> {
                 format!("it stalled for {}{cause}", Span(env.now().0.saturating_sub(began.0))),
             ))
         };
+
         let crowded_at = env
             .crowded_handshake_ns()
             .map(|span_ns| began.plus_ns(shared.profile.scale.ns(span_ns)));
@@ -152,6 +155,7 @@ impl<S: StateMachine + Send + 'static, E: Env> Acceptor<S, E> {
         let Some(stream) = shared.env.admit(stream).await.inspect_err(|_| refuse())? else {
             return Ok(None);
         };
+
         let mut identified = handshake::accepted(stream, shared).await?;
         let Hello { cluster, from, to, .. } = identified.hello;
         let is_meant = cluster == ours.cluster && to == shared.me;
@@ -176,6 +180,7 @@ impl<S: StateMachine + Send + 'static, E: Env> Acceptor<S, E> {
                 .await?;
             return Ok(admission.map(|admission| (identified, admission)));
         };
+
         if shared.env.role(&identified.stream) != Role::Member {
             refuse();
             identified.stream.write_all(&Denial::WRONG_ROLE).await?;
@@ -190,6 +195,7 @@ impl<S: StateMachine + Send + 'static, E: Env> Acceptor<S, E> {
             );
             return Err(io::Error::new(ErrorKind::InvalidInput, cause));
         }
+
         if cluster_pin::differ(shared.profile.origin, told.origin) {
             refuse();
             let cause = format!(
@@ -198,6 +204,7 @@ impl<S: StateMachine + Send + 'static, E: Env> Acceptor<S, E> {
             );
             return Err(io::Error::new(ErrorKind::InvalidInput, cause));
         }
+
         if !self.roster.admit(peer.node, identified.receiver.abilities().are_members) {
             refuse();
             return Err(io::Error::new(
@@ -272,6 +279,7 @@ impl<S: StateMachine + Send + 'static, E: Env> Acceptor<S, E> {
             Admission::Requests(place) => (place, None),
             Admission::Question(place) => (place, Some(shared.profile.scale.ns(QUESTION_NS))),
         };
+
         add(&shared.counters.sessions, 1);
         let served = std::pin::pin!(connection::serve(
             Arc::clone(shared),

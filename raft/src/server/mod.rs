@@ -373,6 +373,7 @@ impl<S: StateMachine + Send + 'static, E: Env> Server<S, E> {
         let answered = self.drain().await;
         self.shared.give_up_requests();
         self.entrance.abort_all();
+
         let handed_over = async {
             self.entrance.all_ended().await;
             self.answers.all_ended().await;
@@ -381,6 +382,7 @@ impl<S: StateMachine + Send + 'static, E: Env> Server<S, E> {
         for tasks in [&self.entrance, &self.answers, &self.core] {
             tasks.abort_all();
         }
+
         // An operation that has begun continues even if nobody waits for it. The folder is not free
         // until it has ended.
         self.shared.disk_stops.iter().for_each(Notify::notify_one);
@@ -394,6 +396,7 @@ impl<S: StateMachine + Send + 'static, E: Env> Server<S, E> {
             drop(self);
             dropped.await;
         };
+
         if within(env, limits.drain_ns, ended).await {
             return Shutdown { drained, tasks_left: 0 };
         }

@@ -35,12 +35,14 @@ pub fn encode_configuration(configuration: &Configuration, out: &mut Vec<u8>) {
     for set in sets {
         out.extend_from_slice(&count(set.len()));
     }
+
     let details = configuration.details();
     out.extend_from_slice(&count(details.map_or(0, |details| 1 + details.members.len())));
     for node in sets.into_iter().flatten() {
         out.extend_from_slice(&node.0.to_le_bytes());
     }
     let Some(Details { latest, members }) = details else { return };
+
     out.extend_from_slice(&latest.0.to_le_bytes());
     for Detail { node, incarnation, is_witness, address } in members {
         let address = address.as_deref().unwrap_or_default().as_bytes();

@@ -200,6 +200,7 @@ mod tests {
         for id in [LogId::new(2, 3), LogId::new(2, 4), LogId::new(2, 3)] {
             fetch.want(id);
         }
+
         let read = |offset, len: usize| DiskOp::Read {
             file: SEGMENT.file_name(),
             offset,
@@ -210,6 +211,7 @@ mod tests {
             fetch.file().is_some() && fetch.next(&places, LogIndex(u64::MAX)).is_none(),
             "one at a time"
         );
+
         fetch.want(LogId::new(2, 3));
         let all = [(1, 1), (1, 2), (2, 3), (2, 4), (2, 5)]
             .map(|(term, index)| (LogId::new(term, index), true));
@@ -239,6 +241,7 @@ mod tests {
             places.note(Place { segment: SEGMENT, cursor, len: frame.len() as u64 }, items.iter());
             bytes.extend_from_slice(&frame);
         }
+
         let mut fetch = Fetch::default();
         fetch.want(LogId::new(1, 2));
         fetch.next(&places, LogIndex(u64::MAX));
@@ -259,6 +262,7 @@ mod tests {
                 .expect("of the third entry") ^= 1;
             Bytes::from(bytes)
         };
+
         let ids_of = |entries: &[(u64, u64, bool)]| -> Vec<_> {
             entries
                 .iter()

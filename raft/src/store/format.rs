@@ -289,6 +289,7 @@ impl FileHeader {
         put(&mut out, 96, self.purged.index.0.to_le_bytes());
         put(&mut out, 104, self.purged.term.0.to_le_bytes());
         put(&mut out, 112, self.file_bytes.to_le_bytes());
+
         let checksum = crc32c(&out[..SECTOR_ROOM_BYTES]);
         put(&mut out, SECTOR_ROOM_BYTES, checksum.to_le_bytes());
         out
@@ -303,10 +304,12 @@ impl FileHeader {
         if !intact || sector[..8] != *FILE_MAGIC {
             return Err(HeaderFault::Damaged);
         }
+
         let version = u32_at(sector, 8);
         if version > VERSION {
             return Err(HeaderFault::Newer(version));
         }
+
         let me =
             Peer { node: NodeId(u64_at(sector, 24)), incarnation: Incarnation(u32_at(sector, 32)) };
         let header = Self {
@@ -322,6 +325,7 @@ impl FileHeader {
             purged: LogId::new(u64_at(sector, 104), u64_at(sector, 96)),
             file_bytes: u64_at(sector, 112),
         };
+
         // Version 0, another sector size, reserved bytes in use, or absurd numbers: no release
         // writes such a header.
         let (base, purged) = (header.segment.base.0, header.purged);

@@ -160,6 +160,7 @@ impl Walk {
                 Step::Incomplete { .. } => (Fault::EndsEarly, false),
                 Step::Invalid(invalid) => (invalid.fault, invalid.written),
             };
+
             let place = Place { offset, end: offset, fault, written, followed: false };
             match self.search(reader, place, offset, bytes, found) {
                 Ok((later, rest)) => (reader, bytes) = (later, rest),
@@ -190,6 +191,7 @@ impl Walk {
             }
             at += sector.len() as u64;
         }
+
         if at < self.bytes {
             return Err(InspectPhase::Searching { reader, place, at });
         }

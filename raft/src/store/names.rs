@@ -87,6 +87,7 @@ impl Owner {
         if IDENTITY_NAMES.contains(&&*file.0) {
             return Self::Identity;
         }
+
         match (file.0.starts_with('.'), resembles_segment(&file.0), is_of_a_release(&file.0)) {
             (true, true, _) => Self::Hidden,
             (false, true, _) | (_, _, true) => Self::Unknown,
@@ -171,11 +172,13 @@ mod tests {
         ] {
             assert_eq!(owner(name), Owner::Unknown, "{name}");
         }
+
         for (before, behind) in
             [("", ".bak"), ("", "~"), ("Copy of ", ""), ("", " (1)"), ("", ".gz")]
         {
             assert_eq!(owner(&format!("{before}{file}{behind}")), Owner::Unknown);
         }
+
         assert_eq!(owner(&file.0.to_uppercase()), Owner::Unknown);
         for hidden in [format!("._{file}"), format!(".{file}.swp"), format!(".{file}.Xa9bQz")] {
             assert_eq!(owner(&hidden), Owner::Hidden);

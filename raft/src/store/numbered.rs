@@ -47,6 +47,7 @@ mod tests {
         let exact = name("wal-", numbers, ".log");
         assert_eq!(&*exact.0, "wal-0123456789abcdef-ffffffffffffffff.log");
         assert_eq!(parse("wal-", &exact, ".log"), Some(numbers));
+
         for (from, to) in [
             ("ab", "AB"),
             ("01", "+1"),

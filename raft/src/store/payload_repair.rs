@@ -153,12 +153,14 @@ impl Repairs {
             State::Cleans(damaged) => return Err(damaged),
             State::Idle => return Err(Vec::new()),
         };
+
         let was_read = matches!(result, Ok(DiskReply::Bytes(_)));
         let next = match result {
             Ok(DiskReply::Bytes(bytes)) => work.take(&bytes, &self.known, places),
             Ok(DiskReply::Done) => Ok(work.writes.as_mut().and_then(VecDeque::pop_front)),
             Ok(_) | Err(_) => Err(Hopeless),
         };
+
         match next {
             Ok(Some(op)) => {
                 self.state = State::Works(work);
@@ -241,6 +243,7 @@ impl Work {
                 Reader::new(&header)
             }
         };
+
         let mut is_sealed = false;
         while !is_sealed {
             let at = reader.cursor();
@@ -262,6 +265,7 @@ impl Work {
                     break;
                 }
             };
+
             self.last_io = frame.header.io;
             // An earlier read may have gone wrong although the medium is intact.
             let found = frame.records.iter().filter_map(|record| {
@@ -274,6 +278,7 @@ impl Work {
                     payload: Some(entry.payload.clone()),
                 }),
             );
+
             let (whole, rest) = bytes.split_at(length(&frame));
             self.bytes.extend_from_slice(whole);
             bytes = rest;
@@ -311,6 +316,7 @@ impl Work {
             .iter()
             .map(|record| u32::from(matches!(record, Record::Damaged(_))))
             .sum::<u32>();
+
         let (mut repaired, mut skipped) =
             (bytes[..length(frame)].to_vec(), frame.damaged - entries);
         for (number, record) in frame.records.iter().enumerate() {
@@ -325,15 +331,18 @@ impl Work {
                 skipped += 1;
                 continue;
             };
+
             let mut scratch = Vec::new();
             let payload = payload_of(entry, &mut scratch).1;
             if payload.len() != frame.headers[number].payload_bytes as usize {
                 return Err(Hopeless);
             }
+
             let from = frame.payload_place(number).ok_or(Hopeless)?.start - frame.offset;
             put(&mut repaired, usize::try_from(from).map_err(|_| Hopeless)?, payload);
             self.repaired.push(StoredEntry { id: *id, payload: Some(entry.payload.clone()) });
         }
+
         // The damage may have reached the stamps.
         at.restamp(&mut repaired);
         let left = match Reader::at(at).check(&repaired) {
@@ -344,6 +353,7 @@ impl Work {
         if left != skipped {
             return Err(Hopeless);
         }
+
         self.bytes.extend_from_slice(&repaired);
         self.writes.get_or_insert_default();
         Ok(())

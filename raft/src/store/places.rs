@@ -124,6 +124,7 @@ impl Places {
         else {
             return Vec::new();
         };
+
         let from = segment.count_up_to(index) - 1;
         let mut places: Vec<Place> = Vec::new();
         for place in (from..segment.frames.len()).filter_map(|at| segment.place(at)) {
@@ -214,6 +215,7 @@ mod tests {
         for frame in 1..=4 {
             places.note(place(frame), [append(2 * frame - 1..=2 * frame)].iter());
         }
+
         let other = SegmentId { base: LogIndex(9), unique: 2 };
         places.note(Place { segment: other, ..place(5) }, [append(9..=9)].iter());
         let run = |index, bytes_max| {
@@ -223,6 +225,7 @@ mod tests {
                 .map(|one| one.cursor.sequence)
                 .collect::<Vec<_>>()
         };
+
         assert_eq!(run(4, 0), [2], "the first one in any case");
         assert_eq!(run(4, 1_535), [2, 3]);
         assert_eq!(run(4, 1_536), [2, 3, 4]);

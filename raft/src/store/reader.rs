@@ -299,6 +299,7 @@ impl Reader {
         } else {
             keep(&header, &mut Body::copied(sectors, body_bytes), payloads)
         };
+
         // The stamps come after the checksums, because by now all sectors are in the processor's
         // cache.
         let written = self.is_written(sectors);
@@ -310,6 +311,7 @@ impl Reader {
                 written: written || is_identified,
                 offset: self.at.offset,
             })?;
+
         let (offset, len, Findings { damaged, lost_members, published }) =
             (self.at.offset, len as u64, payloads);
         let frame = Frame {
@@ -340,10 +342,12 @@ impl Reader {
                 written,
             });
         };
+
         let (found, expected) = (header.sequence, self.at.sequence);
         if found != expected {
             return Err(self.lost(Fault::Sequence { found, expected }));
         }
+
         if header.chain != self.at.chain {
             return Err(self.lost(Fault::Chain { found: header.chain, expected: self.at.chain }));
         }
@@ -616,6 +620,7 @@ mod tests {
             payload_checksum: checksum,
             ..record
         };
+
         for (header, payload, fault) in [
             (
                 RecordHeader { kind: 99, ..record },
@@ -656,6 +661,7 @@ mod tests {
             );
             assert_eq!(reader().check(&bytes), refused);
         }
+
         let absurd = reader().next(&crafted(&record, &[], u64::MAX));
         assert!(
             matches!(absurd, Step::Invalid(Invalid { fault: Fault::Lengths, .. })),
@@ -714,6 +720,7 @@ mod tests {
         };
         let [Record::Intact(run)] = &checked.records[..] else { panic!("found {checked:?}") };
         assert_eq!(run.commands.len(), read.records.len());
+
         for (read, (id, summed)) in read.records.iter().zip(run.iter()) {
             let Record::Entry(Entry { id: expected, payload }) = read else {
                 panic!("found {read:?}")
@@ -723,6 +730,7 @@ mod tests {
                 (*expected, payload.len_bytes(), payload.digest())
             );
         }
+
         let last = bytes.len() - SECTOR_BYTES; // in the last part of the last command
         bytes[last] ^= 1;
         let Step::Damaged(checked) = reader().check(&bytes) else { panic!("a byte has changed") };

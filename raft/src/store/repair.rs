@@ -114,6 +114,7 @@ impl Plan {
             .filter(|change| matches!(change, Change::SetAside { .. }))
             .map(Change::file)
             .collect();
+
         // A file that is set aside needs no other change.
         let is_needed = |change: &&Change| {
             matches!(change, Change::SetAside { .. }) || !goes.contains(change.file())
@@ -241,6 +242,7 @@ impl Planner {
             DiskReply::Bytes(bytes) => DiskReply::Bytes(self.changed(bytes)),
             DiskReply::Done => DiskReply::Done,
         };
+
         let mut stepped = self.dry_run.step(reply);
         loop {
             let error = match stepped {
@@ -253,6 +255,7 @@ impl Planner {
                 }
                 Err(error) => error,
             };
+
             self.first.get_or_insert_with(|| error.clone());
             if let StoreError::Cut { file, expected, .. } = &error {
                 // If another segment follows, that one shows whether a frame is missing.
@@ -262,6 +265,7 @@ impl Planner {
                 stepped = self.dry_run.continue_with_length(*expected);
                 continue;
             }
+
             let is_repaired =
                 matches!(error, StoreError::UnknownFile { .. }) && self.set_unknown_aside();
             if !is_repaired {

@@ -192,6 +192,7 @@ impl Replay {
         if found != expected {
             return Err(Fault::Gap { found, expected });
         }
+
         let before = self.last_term();
         if first.term < before {
             return Err(Fault::Term { index: found, found: first.term, before });
@@ -200,6 +201,7 @@ impl Replay {
             self.places.append(place, found);
             return Ok(true);
         };
+
         counted.count += count;
         if first.term > before || counted.terms.is_empty() {
             counted.terms.push(first);
@@ -291,6 +293,7 @@ mod tests {
             io: Default::default(),
             records_checksum: 0,
         };
+
         let records = records.into_iter().collect();
         let mut told = Vec::new();
         let headers = Vec::new();
@@ -321,6 +324,7 @@ mod tests {
         take(&mut replay, [entry(5), entry(6)]).unwrap();
         take(&mut replay, [Record::Purge { through: LogId::new(1, 3) }]).unwrap();
         assert!(!replay.is_complete(), "4 is unknown");
+
         let mut truncated = replay.clone();
         assert_eq!(
             take(&mut truncated, [Record::Truncate { last: LogIndex(3) }, entry(4)]),
@@ -328,6 +332,7 @@ mod tests {
         );
         assert!(truncated.is_complete(), "4 is another one now");
         assert_eq!((truncated.last(), truncated.log.head().index), (LogIndex(4), LogIndex(3)));
+
         take(&mut replay, [Record::Purge { through: LogId::new(1, 5) }]).unwrap();
         assert!(replay.is_complete());
         assert_eq!(
@@ -378,6 +383,7 @@ mod tests {
             vec![truncate(2)],
             vec![entry(3), ready(1, 4), purge(9)],
         ];
+
         let (mut keeping, mut counting) =
             (at(5, 4), Replay { counted: Some(Counted::default()), ..at(5, 4) });
         for frame in records {
@@ -434,6 +440,7 @@ mod tests {
                 command(3, 4, 7),
             ],
         ];
+
         let (mut all, mut some, mut none) = (at(1, 0), at_most(15, 1, 0), at_most(0, 1, 0));
         for frame in frames {
             take(&mut all, frame.clone()).unwrap();
@@ -450,6 +457,7 @@ mod tests {
             }
             assert_eq!((some.last(), none.last()), (all.last(), all.last()));
         }
+
         let is_ready = |(_, payload)| matches!(payload, View::Ready(_));
         assert_eq!(some.log.iter().map(is_ready).collect::<Vec<_>>(), [false, false, true, true]);
         let frame_of =

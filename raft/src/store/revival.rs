@@ -429,6 +429,7 @@ impl Changes {
         if writes.peek().is_none() {
             return bytes;
         }
+
         let position = |offset: u64| usize::try_from(offset).expect("a read fits into memory");
         let mut changed = bytes.to_vec();
         for (_, at, written) in writes {
@@ -468,10 +469,12 @@ pub fn read_snapshot<E: From<SnapshotFault>>(
             _ => return Err(SnapshotFault::Damaged),
         }
     };
+
     let header = SnapshotHeader::decode(&next_record()?)?;
     if header.last != last {
         return Err(SnapshotFault::Damaged.into());
     }
+
     loop {
         let record = next_record()?;
         take(&record)?;
@@ -492,6 +495,7 @@ fn copy_snapshot(
     let mut execute =
         |op| new(&op).map_err(|error| StoreError::Disk { doing: "writing a snapshot", error });
     execute(DiskOp::Create { file: draft.clone() })?;
+
     let mut write = |record: &[u8]| {
         let mut bytes = Vec::new();
         put_record(record, &mut bytes);
@@ -500,6 +504,7 @@ fn copy_snapshot(
         execute(DiskOp::Write { file: draft.clone(), offset: at, bytes: bytes.into() })?;
         Ok::<(), RevivalError>(())
     };
+
     write(&header.encode())?;
     read_snapshot(header.last, old, write)?;
     execute(DiskOp::Sync { file: draft.clone() })?;

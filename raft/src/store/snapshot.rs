@@ -185,6 +185,7 @@ impl SnapshotHeader {
                 SnapshotFault::Damaged
             });
         }
+
         let members =
             decode_configuration(&content.slice(48..), 0).map_err(|_| SnapshotFault::Damaged)?;
         let last = LogId::new(u64_at(content, 32), u64_at(content, 24));

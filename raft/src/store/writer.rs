@@ -47,6 +47,7 @@ impl FrameWriter {
         #[cfg(feature = "mutants")]
         let items =
             items.filter(move |item| !(forgets && matches!(item, Persist::Truncate { .. })));
+
         let (records, payload_bytes) = self.measure(items.clone());
         let mut header = FrameHeader {
             sequence: at.sequence,
@@ -56,6 +57,7 @@ impl FrameWriter {
             io,
             records_checksum: 0,
         };
+
         let body = header.body_bytes().expect("the queue is cut into frames that fit");
         let size = frame_bytes(body);
         let mut frame = Vec::with_capacity(size);
@@ -65,6 +67,7 @@ impl FrameWriter {
             self.fill_sectors(&mut frame, at.stamp(), records, items)
         };
         assert_eq!(frame.len(), size, "a frame is as long as its header says");
+
         let checksum = header
             .encode_into(at.seed, frame.first_chunk_mut().expect("a frame begins with its header"));
         *at = at.behind(checksum, size as u64);
@@ -145,6 +148,7 @@ impl FrameWriter {
             headers.push([0; _]);
             header.encode_into(headers.last_mut().expect("it was just added"));
         });
+
         sectors.finish();
         assert_eq!(headers.len(), records as usize, "as many as were measured");
         let checksum = crc32c(headers.as_flattened());
@@ -209,6 +213,7 @@ fn encode_alone(at: &mut Cursor, io: IoId, record: RecordHeader, payload: &[u8])
     sectors.put(&identifiers);
     sectors.put(payload);
     sectors.finish();
+
     let header = FrameHeader {
         sequence: at.sequence,
         chain: at.chain,
@@ -217,6 +222,7 @@ fn encode_alone(at: &mut Cursor, io: IoId, record: RecordHeader, payload: &[u8])
         io,
         records_checksum: crc32c(&identifiers),
     };
+
     let checksum = header
         .encode_into(at.seed, frame.first_chunk_mut().expect("a frame begins with its header"));
     *at = at.behind(checksum, frame.len() as u64);

@@ -80,6 +80,7 @@ fn a_read_waits_until_what_it_must_see_is_applied_and_for_nothing_else() {
         [],
         "it leads for sure, and has not applied what earlier leaders may have committed"
     );
+
     one.disk_works();
     assert_eq!(one.events(), [Applied(1), Replied(1, answered(1, b""))]);
     one.ask(2, Request::Register);
@@ -120,15 +121,18 @@ fn a_log_that_is_not_kept_in_memory_is_applied_all_the_same() {
         [Applied(4), Replied(2, output(4, b"some"))],
         "nobody has to read what is at hand"
     );
+
     one.command(3, SESSION, 2, b"thing");
     one.disk_works();
     assert_eq!(one.cached_bytes(), 0);
     one.restart();
     assert_eq!(one.cached_bytes(), 0);
+
     one.events();
     one.tick();
     one.disk_works();
     assert_eq!(one.events(), (1..=6).map(Applied).collect::<Vec<_>>());
+
     one.query(4);
     assert_eq!(one.events(), [Replied(4, answered(6, b"something"))]);
     assert_eq!(one.cached_bytes(), 0);
@@ -144,6 +148,7 @@ fn a_follower_applies_in_order_what_it_learns_is_committed() {
     both[0].command(2, SESSION, 1, b"a");
     both[0].command(3, SESSION, 2, b"b");
     talk(&mut both);
+
     let told = [
         Applied(1),
         Applied(2),
@@ -153,6 +158,7 @@ fn a_follower_applies_in_order_what_it_learns_is_committed() {
         Applied(4),
         Replied(3, output(4, b"b")),
     ];
+
     assert_eq!(both[0].events(), told);
     // The appends carried the commit index of the moment when they were sent.
     assert_eq!(both[1].events(), [Applied(1), Applied(2)]);
@@ -179,11 +185,13 @@ fn a_command_that_is_passed_on_is_answered_whatever_came_with_it() {
         both[0].tick();
         talk(&mut both);
         both[1].events();
+
         let mut together = vec![(RequestId(2), command(SESSION, 1, b"a")), (RequestId(3), query())];
         if !command_is_first {
             together.reverse();
         }
         both[1].input(Input::Requests(together));
+
         let refused = Reply::Refused(Refused::NotLeader { leader: Some(NodeId(1)) });
         assert_eq!(both[1].events(), [Replied(3, refused)], "reads are not passed on");
         talk(&mut both);
@@ -200,6 +208,7 @@ fn sessions_that_nobody_uses_are_closed() {
     one.config.raft.session_expiry_ns = 1_000_000_000;
     one.restart();
     one.lead();
+
     let register = |one: &mut Member<Told>| match one.answers(Request::Register) {
         Reply::Registered { session } => session,
         reply => panic!("found {reply:?}, expected a session"),
@@ -212,6 +221,7 @@ fn sessions_that_nobody_uses_are_closed() {
             one.disk_works();
         }
     };
+
     let mut sequence = 0;
     let mut use_it = |one: &mut Member<Told>, session| {
         sequence += 1;
@@ -221,11 +231,13 @@ fn sessions_that_nobody_uses_are_closed() {
         wait(&mut one, 400_000_000);
         assert!(matches!(use_it(&mut one, used), Reply::Applied { .. }));
     }
+
     assert_eq!(use_it(&mut one, unused), Reply::SessionExpired);
     one.restart();
     one.lead();
     one.node.audit().expect("the books are right");
     assert!(matches!(use_it(&mut one, used), Reply::Applied { .. }));
+
     wait(&mut one, 1_500_000_000);
     assert_eq!(use_it(&mut one, used), Reply::SessionExpired);
     let entries = one.node.core().map(|core| core.log().last().index);
@@ -255,6 +267,7 @@ fn a_node_whose_log_has_lost_its_head_stops_before_it_serves() {
             wal.flush(&mut in_flight);
         }
     }
+
     let mut effects = Effects::default();
     let mut node = Node::boot(config, Boot { number: BootNumber(3), ..member.boot }, &mut effects);
     let halted = loop {

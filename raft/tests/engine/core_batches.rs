@@ -65,6 +65,7 @@ impl Cluster {
                 Restored::default(),
             )
         };
+
         let mut cluster = Self {
             cores: (1..=3).map(core).collect(),
             now: LocalTime(0),
@@ -73,6 +74,7 @@ impl Cluster {
             outcomes: BTreeMap::new(),
             tickets: 0,
         };
+
         cluster.input(0, Input::Campaign { ticket: RequestId(0) });
         cluster.settle();
         assert_eq!(cluster.cores[0].role().kind(), RoleKind::Leader);
@@ -164,10 +166,12 @@ impl Cluster {
                 }
             }
         }
+
         // The next heartbeat tells all followers the commit index.
         self.now = self.cores[0].deadline();
         self.input(0, Input::Timer);
         self.settle();
+
         let of_all = self.cores.iter();
         let (logs, commits) = of_all.map(|core| (core.log().clone(), core.commit_index())).unzip();
         End { outcomes: self.outcomes, logs, commits }

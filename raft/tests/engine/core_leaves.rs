@@ -171,6 +171,7 @@ mod progress {
                         && (in_flight.len() as u64) < u64::from(room)
                 }
             };
+
             Standing {
                 matched: self.matched(),
                 next: self.next(),
@@ -261,6 +262,7 @@ mod progress {
                         history.events.push(answered);
                     }
                 }
+
                 prop_assert_eq!(
                     standing(&progress, LAST, room),
                     history.standing(LAST, appends_max),
@@ -335,6 +337,7 @@ mod log_view {
         if ready.is_empty() && !behind.is_empty() {
             return None;
         }
+
         let fits = |count: &usize| {
             *count <= 1
                 || (*count <= entries_max as usize
@@ -373,6 +376,7 @@ mod log_view {
                     }
                 }
             }
+
             let term = |index: u64| index.checked_sub(1)
                 .map_or(Some(Term(0)), |at| Some(twin.get(usize::try_from(at).ok()?)?.0));
             for index in 0..twin.len() as u64 + 3 {
@@ -381,10 +385,12 @@ mod log_view {
                     .ok().filter(|len| *len <= twin.len()).map(|len| hash(&twin[..len].to_vec()));
                 prop_assert_eq!(log.hash_at(LogIndex(index)), prefix);
             }
+
             let last = twin.len() as u64;
             prop_assert_eq!(
                 log.last(), LogId { term: term(last).unwrap_or_default(), index: LogIndex(last) }
             );
+
             let not_above = (0..=bound_index.min(last))
                 .rev().find(|index| term(*index).is_some_and(|term| term.0 <= bound_term));
             let not_above = not_above.unwrap_or(0);
@@ -392,6 +398,7 @@ mod log_view {
                 log.last_not_above(LogId::new(bound_term, bound_index)),
                 LogId { term: term(not_above).unwrap_or_default(), index: LogIndex(not_above) }
             );
+
             let found = match log.entries(LogIndex(from), bytes_max, entries_max) {
                 View::Ready(run) => Some(
                     run.iter().map(|entry| usize::try_from(entry.payload.len_bytes()).unwrap_or(0))

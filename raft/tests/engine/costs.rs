@@ -61,6 +61,7 @@ impl Cluster {
             // A late vote is refused.
             let _ = to.map(|node| node.step(message));
         }
+
         for node in &mut self.nodes {
             node.tick();
             while node.has_ready() {

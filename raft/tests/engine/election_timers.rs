@@ -83,6 +83,7 @@ fn a_lower_priority_waits_longer_than_a_higher_one_can() {
             "priority {priority}"
         );
     }
+
     let mut config = Config::new(
         ClusterId(1),
         NodeId(1),

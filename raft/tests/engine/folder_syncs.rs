@@ -23,6 +23,7 @@ fn between_rename_and_sync() -> (Member<Kv>, OpId) {
     while member.disk[0].1 != DiskOp::SyncDir {
         member.disk_works_once();
     }
+
     let (op, _) = member.disk.pop_front().expect("the sync");
     let segments =
         |member: &Member<Kv>| member.files.keys().filter(|name| name.0.ends_with(".log")).count();

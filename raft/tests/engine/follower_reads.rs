@@ -66,10 +66,12 @@ fn a_read_that_comes_later_needs_another_question() {
         group.members[2].sent.iter().filter(|sent| sent.body.kind() == "request-read-index").count()
     };
     assert_eq!(questions(&group), 1);
+
     group.hears = |body| !matches!(body, Body::ReadIndex { .. });
     assert_eq!(answer(&mut group, 2, 8), None);
     group.hears = ALL;
     (0..4).for_each(|_| group.tick());
+
     let events = group.members[2].events();
     let answered = |id| {
         events

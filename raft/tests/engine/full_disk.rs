@@ -28,10 +28,12 @@ fn goes_on_with_a_full_disk(snapshots: Snapshots) {
     member.config.raft.snapshots = snapshots;
     member.restart();
     member.lead();
+
     let Reply::Registered { session } = member.answers(Request::Register) else {
         panic!("it leads")
     };
     member.answers(Request::Snapshot);
+
     let (mut starts, mut written) = (0, 0);
     while written < 600 && starts < 9 {
         let sequence = written + 1;
@@ -46,6 +48,7 @@ fn goes_on_with_a_full_disk(snapshots: Snapshots) {
         if written == 200 && member.room == usize::MAX {
             member.room = member.used();
         }
+
         if member.halted.take().is_some() {
             starts += 1;
             member.restart();
@@ -121,6 +124,7 @@ fn a_full_disk_needs_no_person_though_the_state_has_grown() {
         member.restart();
         member.lead();
         member.answers(Request::Register);
+
         let (mut starts, mut sequence) = (0, 1);
         while sequence <= 400 {
             let command = vec![u8::from(sequence <= 100); 1_000].into();
@@ -133,6 +137,7 @@ fn a_full_disk_needs_no_person_though_the_state_has_grown() {
                     command,
                 },
             );
+
             member.disk_works();
             if member
                 .events()
@@ -148,6 +153,7 @@ fn a_full_disk_needs_no_person_though_the_state_has_grown() {
                 sequence += 1;
                 continue;
             }
+
             starts += 1;
             assert!(
                 member.halted.take().is_some() && starts <= 1,

@@ -94,10 +94,12 @@ fn a_member_that_lacks_entries_does_not_take_over() {
     group.members[0].events();
     group.members[0].ask(3, command(SessionId(2), 2, b"-two-"));
     assert_eq!(group.members[0].events(), [], "the command is taken");
+
     while group.members[0].boot.now.0 < 2 * SECOND {
         group.tick();
     }
     assert!(leads(&group, 0));
+
     let late = Reply::NotHandedOver(HandoverError::TooLate(NodeId(3)));
     assert!(group.members[0].events().contains(&Event::Replied(9, late)));
     group.hears = ALL;
@@ -127,6 +129,7 @@ fn an_old_order_is_worth_nothing() {
     group.members[0].ask(9, hand_over(3));
     exchange(&mut group, 0, 2);
     exchange(&mut group, 2, 0);
+
     let order = group.members[0]
         .sent
         .iter()
@@ -152,6 +155,7 @@ fn only_another_voter_that_answers_can_take_over() {
         group.members[0].ask(9, hand_over(to));
         assert_eq!(group.members[0].events(), [Event::Replied(9, Reply::NotHandedOver(why))]);
     }
+
     group.is_down[3] = true;
     while group.members[0].boot.now.0 < 2 * SECOND {
         group.tick();
@@ -162,6 +166,7 @@ fn only_another_voter_that_answers_can_take_over() {
         group.members[0].events(),
         [Event::Replied(9, Reply::NotHandedOver(HandoverError::Silent))]
     );
+
     group.members[0].ask(9, Request::HandOver { to: None, within_ns: SECOND });
     group.deliver();
     assert!(!leads(&group, 0) && group.leader(1).is_some());

@@ -57,15 +57,18 @@ fn commands_are_committed_while_others_are_applied() {
     assert_eq!(one.node.core().map(|core| core.commit_index()), Some(LogIndex(4)));
     assert_eq!(one.node.answer(b""), Reply::Refused(Refused::Busy));
     assert_eq!(one.events(), [], "nobody knows the outcome yet");
+
     job.run(|| true);
     let mut effects = Effects::default();
     one.node.finish(one.boot.now, job, &mut effects);
     one.carry_out_all(effects);
+
     let output = |index, output| Reply::Applied {
         index: LogIndex(index),
         output: Bytes::from_static(output),
     };
     assert_eq!(one.events(), [Applied(3), Replied(2, output(3, b"a"))]);
+
     let answered = Reply::Answered { applied: LogIndex(4), output: Bytes::from_static(b"ab") };
     assert_eq!(
         work(&mut one, true),
@@ -103,12 +106,14 @@ fn clients_hear_that_too_much_is_not_applied() {
     one.ask(1, Request::Register);
     one.disk_works();
     work(&mut one, true);
+
     let answers = |one: &mut Member<Told>, sequence| {
         one.command(sequence, SessionId(3), sequence, b"thirty bytes or about so many.");
         one.disk_works();
         one.events()
     };
     assert_eq!(answers(&mut one, 1), []);
+
     let busy =
         (2..9).find(|sequence| !answers(&mut one, *sequence).is_empty()).expect("the limit binds");
     assert_eq!(answers(&mut one, busy), [Replied(busy, Reply::Refused(Refused::Busy))]);

@@ -46,6 +46,7 @@ pub fn append(indexes: RangeInclusive<u64>) -> Body {
         4 => Payload::Configuration(later_members().into()),
         _ => Payload::Noop,
     };
+
     let (prev, commit) = (id(indexes.start() - 1), LogIndex(*indexes.end()));
     Body::Append {
         prev,

@@ -54,6 +54,7 @@ fn a_voter_stays_bound_when_it_learns_of_a_higher_term() {
         boot: BootNumber(1),
         ..Envelope::default()
     };
+
     let mut tell = |body| {
         let message = Message { envelope, body };
         group.members[1].input(Input::Message { from: NodeId(3), message });
@@ -63,11 +64,13 @@ fn a_voter_stays_bound_when_it_learns_of_a_higher_term() {
             .drain(..)
             .any(|answer| matches!(answer.body, Body::Vote { granted: true }))
     };
+
     assert!(!tell(Body::HeartbeatAck { tail: LogIndex(0), matched: LogIndex(0) }));
     let last = LogId::new(8, 99);
     assert!(!tell(Body::RequestVote { last }), "the leader may rely on this node");
     let shortest = group.members[1].config.raft.timing.election_timeout_min_ns;
     group.members[1].boot.now = group.members[1].boot.now.plus_ns(shortest);
+
     let message = Message { envelope, body: Body::RequestVote { last } };
     group.members[1].input(Input::Message { from: NodeId(3), message });
     group.members[1].disk_works();
@@ -86,15 +89,18 @@ fn a_leader_that_wanted_to_hand_over_has_no_lease_any_more() {
     group.hears = |body| !matches!(body, Body::TakeOver {});
     group.members[0].ask(8, Request::HandOver { to: Some(NodeId(3)), within_ns: SECOND / 10 });
     assert!(!reads_at_once(&mut group));
+
     group.is_down[2] = true;
     while group.members[0].boot.now.0 < 3 * SECOND {
         group.tick();
     }
+
     assert!(!reads_at_once(&mut group), "node 3 may still take over");
     (group.is_down[2], group.hears) = (false, ALL);
     while group.members[0].boot.now.0 < 4 * SECOND {
         group.tick();
     }
+
     assert!(
         !reads_at_once(&mut group),
         "a restart lets node 3 forget that it has heard later rounds"

@@ -37,6 +37,7 @@ fn pass(member: &mut Member<Told>, ns: u64) -> Option<u64> {
         .log()
         .iter()
         .find(|(id, _)| id.index > before.index)?;
+
     let View::Ready(Payload::Command(bytes)) = payload else {
         panic!("found {payload:?}, expected a command")
     };

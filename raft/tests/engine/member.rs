@@ -80,6 +80,7 @@ impl<S: StateMachine> Member<S> {
             halted: None,
             effects,
         };
+
         member.carry_out();
         member.disk_works();
         member
@@ -196,6 +197,7 @@ impl<S: StateMachine> Member<S> {
             DiskOp::Allocate { file, len } => Some((file, *len)),
             _ => None,
         };
+
         let grows = |(file, len)| {
             usize::try_from(len).expect("a small file").saturating_sub(self.files[file].len())
         };
@@ -209,6 +211,7 @@ impl<S: StateMachine> Member<S> {
         else {
             return None;
         };
+
         let (before, error) = self.fails_at.take_if(|_| file.0.starts_with("snap-"))?;
         self.fails_at = before.checked_sub(1).map(|before| (before, error));
         (before == 0).then_some(error)

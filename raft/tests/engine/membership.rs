@@ -103,12 +103,14 @@ fn a_new_voter_gets_the_log_first() {
     group.members[0].ask(9, Request::Change(Change::default().voter(node(4))));
     group.deliver();
     pass(&mut group, 9);
+
     let members = group.members[0].node.core().expect("it runs").membership().clone();
     assert_eq!((members.voters().len(), members.learners()), (3, &[node(4)][..]), "it is silent");
     group.is_down[3] = false;
     pass(&mut group, 9);
     assert!((0..4).all(|at| voters(&group, at) == [1, 2, 3, 4]));
     assert_eq!(group.told(3), b"-one-");
+
     let answered = group.members[0]
         .events()
         .iter()
@@ -141,6 +143,7 @@ fn a_distant_member_gets_its_vote_under_steady_writes() {
     group.join(3);
     group.is_down[3] = true;
     group.members[0].ask(9, Request::Change(Change::default().voter(node(4))));
+
     let (mut there, mut back) = (Vec::new(), Vec::new());
     for sequence in 2..40 {
         // The first append is dropped, because the two have not greeted each other. Heartbeats make
@@ -156,10 +159,12 @@ fn a_distant_member_gets_its_vote_under_steady_writes() {
                 .filter(|message| message.envelope.to.node == node(4))
                 .cloned(),
         );
+
         group.deliver();
         for message in back.drain(..) {
             group.members[0].input(Input::Message { from: node(4), message });
         }
+
         for message in there.drain(..) {
             group.members[3].input(Input::Message { from: node(1), message });
         }
@@ -187,11 +192,13 @@ fn several_members_are_replaced_in_one_request() {
     let replaced =
         Change::default().voter(node(4)).voter(node(5)).without(node(2)).without(node(3));
     assert!(matches!(change(&mut group, replaced), Reply::Changed { .. }));
+
     pass(&mut group, 9);
     assert!(
         (0..5).all(|at| voters(&group, at) == [1, 4, 5]),
         "all know, the removed ones included"
     );
+
     (group.is_down[1], group.is_down[2]) = (true, true);
     write(&mut group, 2, b"-two-");
     (group.is_down[1], group.is_down[2], group.is_down[0]) = (false, false, true);
@@ -238,14 +245,17 @@ fn the_next_leader_finishes_what_it_finds() {
         };
         !matches!(body, Body::Append { entries, .. } if entries.iter().any(is_last))
     };
+
     group.members[0]
         .ask(9, Request::Change(Change::default().voter(node(4)).voter(node(5)).without(node(3))));
     group.deliver();
     pass(&mut group, 20);
+
     let is_joint = |group: &Group, at: usize| {
         group.members[at].node.core().expect("it runs").membership().is_joint()
     };
     assert!(!is_joint(&group, 0) && is_joint(&group, 1) && is_joint(&group, 3));
+
     group.hears = ALL;
     group.is_down[0] = true;
     write(&mut group, 2, b"-two-");
@@ -279,6 +289,7 @@ fn a_member_that_finds_its_own_removal_after_a_restart_still_campaigns() {
         change(&mut group, Change::default().voter(node(4)).without(node(2)).without(node(3))),
         Reply::Changed { .. }
     ));
+
     pass(&mut group, 9);
     (group.is_down[1], group.is_down[2]) = (true, true);
     group.lead(3);
@@ -286,6 +297,7 @@ fn a_member_that_finds_its_own_removal_after_a_restart_still_campaigns() {
     group.members[3].ask(9, Request::Change(Change::default().without(node(4))));
     group.deliver();
     assert_eq!((voters(&group, 0), voters(&group, 3)), (vec![1, 4], vec![1]));
+
     group.hears = ALL;
     group.restart(3);
     assert!(group.leader(99).is_some());
@@ -323,17 +335,20 @@ fn a_member_that_has_lost_the_list_of_members_does_not_campaign() {
         change(&mut group, Change::default().learner(node(3))),
         Reply::Changed { .. }
     ));
+
     let mut written = Vec::new();
     encode_configuration(group.members[0].node.core().expect("it runs").membership(), &mut written);
     (group.is_down[1], group.is_down[2]) = (true, true);
     group.rot(0, &written);
     group.restart(0);
     assert_eq!(group.lost(0).len(), 1);
+
     for _ in 0..40 {
         group.tick();
         assert!(matches!(group.members[0].node.core().expect("it runs").role(), Role::Follower(_)));
     }
     (group.is_down[1], group.is_down[2]) = (false, false);
+
     let leader = group.leader(99).expect("a leader");
     pass(&mut group, 9);
     assert_eq!(
@@ -360,11 +375,13 @@ fn a_change_that_makes_no_sense_is_refused_with_the_reason() {
     ] {
         assert_eq!(change(&mut group, wrong), Reply::NotChanged(why));
     }
+
     group.members[1].ask(9, Request::Change(none().without(node(3))));
     let refused = Reply::Refused(Refused::NotLeader { leader: Some(node(1)) });
     assert!(group.members[1].events().contains(&Event::Replied(9, refused)));
     group.is_down[2] = true;
     pass(&mut group, 20);
+
     let silent = ChangeError::Silent(vec![node(3)]);
     assert_eq!(
         change(&mut group, none().without(node(2))),
@@ -463,6 +480,7 @@ fn a_late_answer_to_a_probe_gives_no_vote_to_a_dead_learner() {
         change(&mut group, Change::default().learner(node(2)).without(node(3))),
         Reply::Changed { .. }
     ));
+
     group.members[0].ask(9, Request::Change(Change::default().voter(node(2))));
     let hung = hang(&mut group, 1);
     pass_ms(&mut group, 500);
@@ -474,6 +492,7 @@ fn a_late_answer_to_a_probe_gives_no_vote_to_a_dead_learner() {
     }
     write(&mut group, 2, b"-two-");
     assert_eq!(voters(&group, 0), [1]);
+
     group.is_down[1] = false;
     pass_ms(&mut group, 200);
     assert_eq!(voters(&group, 0), [1, 2]);
@@ -490,6 +509,7 @@ fn a_promotion_that_waits_can_be_taken_back() {
         change(&mut group, Change::default().voter(node(2))),
         Reply::NotChanged(ChangeError::Nothing)
     );
+
     group.members[0].ask(9, Request::Change(Change::default().learner(node(4))));
     group.is_down[3] = false;
     pass_ms(&mut group, 500);
@@ -516,17 +536,20 @@ fn a_node_learns_of_its_removal() {
         change(&mut group, Change::default().learner(node(4))),
         Reply::Changed { .. }
     ));
+
     pass_ms(&mut group, 200);
     assert!(matches!(
         change(&mut group, Change::default().without(node(4))),
         Reply::Changed { .. }
     ));
     assert!(is_removed(&group, 3), "a learner never asks");
+
     group.is_down[2] = true;
     assert!(matches!(
         change(&mut group, Change::default().without(node(3))),
         Reply::Changed { .. }
     ));
+
     pass_ms(&mut group, 1_000);
     write(&mut group, 2, b"-two-");
     group.restart(2);
@@ -545,10 +568,12 @@ fn members_that_joined_later_take_their_snapshots_in_turn() {
         group.members[at].config.raft.snapshots.entries = 40;
         group.restart(at);
     }
+
     assert_eq!(group.leader(99), Some(0));
     group.members[0].ask(1, Request::Register);
     let join = (2..=4).map(node).fold(Change::default(), Change::voter);
     assert!(matches!(change(&mut group, join), Reply::Changed { .. }));
+
     (1..=40).for_each(|sequence| write(&mut group, sequence, b"-"));
     let attempt = |seen: &Observation| {
         if let Observation::SnapshotDropped { last } = seen { Some(last.index.0) } else { None }

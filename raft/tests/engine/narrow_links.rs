@@ -41,6 +41,7 @@ impl Link {
             if sent.is_empty() {
                 return;
             }
+
             for message in sent {
                 if message.envelope.to.node != NodeId(3) || message.lane() == Lane::Control {
                     arrive(group, message);
@@ -95,11 +96,13 @@ fn each_entry_is_sent_about_once() {
             group.members[0].ask(sequence, command(SessionId(2), sequence, &COMMAND));
             group.deliver();
         }
+
         for sequence in 201..=320 {
             group.members[0].ask(sequence, command(SessionId(2), sequence, &COMMAND));
             link.carry(&mut group);
             link.pass(&mut group);
         }
+
         let (applied, sent) = (group.told(2).len() / COMMAND.len(), link.entries_sent);
         assert!(
             applied >= 319 && sent <= 350,

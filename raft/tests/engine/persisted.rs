@@ -170,6 +170,7 @@ fn a_state_that_does_not_fit_is_replaced_by_the_nodes_own_snapshot() {
         |_, note| note[60] ^= 1,
         |_, note| note.clear(),
     ];
+
     for how in changes {
         let mut one = member();
         if let Some((state, note)) = &mut *one.config.machine.disk.lock().expect("no panic") {
@@ -182,6 +183,7 @@ fn a_state_that_does_not_fit_is_replaced_by_the_nodes_own_snapshot() {
             Reply::Answered { applied: LogIndex(6), output: Bytes::from_static(b"abc") }
         );
     }
+
     // The state of another cluster.
     let (mut one, mut other) = (member(), Member::new(1, 1, Kept::default()));
     other.config.raft.cluster = ClusterId(9);

@@ -98,6 +98,7 @@ fn it_never_acts_as_what_it_was_before() {
     renew(&mut group);
     let life = incarnation(&group);
     start_anew(&mut group, life);
+
     let term = Term(9);
     let mut asks = |to: Incarnation| {
         let peer = |node, incarnation| Peer { node, incarnation };
@@ -142,6 +143,7 @@ fn late_answers_of_an_earlier_life_count_for_nothing() {
         session: 1,
         round: 1,
     };
+
     let message = Message { envelope, body: Body::Appended { matched: last } };
     group.members[0].input(Input::Message { from: LOST, message });
     group.deliver();
@@ -219,10 +221,12 @@ fn a_damaged_follower_asks_its_leader_by_the_name_that_it_hears() {
         session: 1,
         round: 1,
     };
+
     follower.input(Input::Message {
         from: LOST,
         message: Message { envelope, body: Body::Heartbeat { commit: Default::default() } },
     });
+
     let request =
         follower.sent.iter().find(|message| matches!(message.body, Body::RequestEntries { .. }));
     assert_eq!(request.map(|request| request.envelope.to), Some(from));

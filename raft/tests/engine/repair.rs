@@ -41,6 +41,7 @@ fn two_disks_that_rotted_in_different_places_lose_nothing() {
     for at in 0..2 {
         group.restart(at);
     }
+
     assert_eq!((group.lost(0), group.lost(1)), (vec![4, 6], vec![3]));
     group.leader(60).expect("a leader without damage");
     group.tick();
@@ -99,6 +100,7 @@ fn a_command_that_a_quorum_lacks_is_given_up() {
     for at in 0..3 {
         group.restart(at);
     }
+
     assert_eq!((group.lost(0), group.lost(1).len(), group.lost(2)), (vec![7], 1, vec![]));
     let leader = group.leader(90).expect("a leader");
     assert_eq!(group.lost(leader), []);
@@ -111,11 +113,13 @@ fn a_command_that_a_quorum_lacks_is_given_up() {
             command: Bytes::from_static(b"-fifth-"),
         },
     );
+
     group.deliver();
     let answered = |event: &crate::member::Event| {
         matches!(event, crate::member::Event::Replied(4, Reply::Applied { .. }))
     };
     assert!(group.members[leader].events().iter().any(answered));
+
     for _ in 0..9 {
         group.tick();
     }
@@ -138,11 +142,13 @@ fn a_damaged_entry_is_not_acknowledged() {
     group.rot(1, b"-fifth-");
     group.restart(1);
     assert_eq!(group.lost(1), [7]);
+
     group.hears = |body| !matches!(body, Body::Entries { .. });
     let committed = |group: &Group| group.members[0].node.core().expect("it runs").commit_index();
     for _ in 0..9 {
         group.tick();
     }
+
     assert_eq!(committed(&group), LogIndex(6));
     group.hears = ALL;
     for _ in 0..9 {
@@ -168,6 +174,7 @@ fn a_repair_gets_further_payloads_that_its_segment_has_lost() {
         for _ in 0..9 {
             group.tick();
         }
+
         assert_eq!(
             group.told(1),
             b"-first--second--third--fourth-",

@@ -85,6 +85,7 @@ fn a_leader_is_busy_while_its_disk_is_far_behind() {
     (limits.command_bytes_max, limits.uncommitted_bytes_max) = (2_000, 2_000);
     group.restart(0);
     group.lead(0);
+
     let (mut held, mut busy) = (VecDeque::new(), Vec::new());
     for sequence in 1..=9 {
         let leader = &mut group.members[0];

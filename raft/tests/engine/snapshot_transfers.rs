@@ -87,6 +87,7 @@ fn sent_to_empty_follower(member: &mut Member<Kv>) -> Vec<LogId> {
         member.tick();
         hear(member, 2, Body::HeartbeatAck { tail: LogIndex(0), matched: LogIndex(0) });
     }
+
     let part = |sent: &Message| {
         if let Body::Snapshot { part } = &sent.body { Some(part.last) } else { None }
     };

@@ -69,11 +69,13 @@ fn a_node_starts_from_the_snapshot_that_was_asked_for() {
     let index = LogIndex(3);
     assert_eq!(member.answers(Request::Snapshot), Reply::SnapshotTaken { index });
     assert_eq!(member.answers(Request::Snapshot), Reply::NothingNew { index });
+
     write(&mut member, 2, "two");
     member.restart();
     member.lead();
     assert_eq!(member.node.core().expect("it runs").log().head().index, index);
     assert_eq!(value(&mut member), is("two"));
+
     let repeated = Request::Command {
         session: SessionId(2),
         sequence: 2,
@@ -154,12 +156,14 @@ fn a_start_purges_a_damaged_entry_that_its_snapshot_covers() {
         member.restart();
         member.lead();
         member.answers(Request::Snapshot);
+
         let (_, log) =
             member.files.iter_mut().find(|(name, _)| name.0.ends_with(".log")).expect("a segment");
         let at = log.windows(3).position(|bytes| bytes == b"one").expect("the value");
         log[at] ^= u8::from(is_damaged);
         member.observed.clear();
         member.restart();
+
         let log = member.node.core().expect("it runs").log();
         assert_eq!((log.head().index, log.is_damaged()), (LogIndex(head), false));
         assert_eq!(
@@ -181,6 +185,7 @@ fn a_damaged_snapshot_is_never_believed() {
         member.restart();
         member.lead();
         member.answers(Request::Snapshot);
+
         let name = snapshots(&member).pop().expect("one was taken");
         member.files.get_mut(&name).expect("it is there")[byte] ^= 1;
         member.restart();
@@ -248,6 +253,7 @@ fn a_snapshot_that_nothing_replaces_stays_on_the_disk() {
     };
     member.input(Input::Message { from: NodeId(2), message: Message { envelope, body } });
     member.disk_works();
+
     let name = snapshots(&member).pop().expect("it is kept");
     for applied in [0, 4, 0, 4] {
         member.files.get_mut(&name).expect("it is there")[70] ^= 1;
@@ -327,6 +333,7 @@ fn a_follower_that_gets_one_snapshot_after_another_keeps_few() {
                 bytes: all,
             }),
         };
+
         member.input(Input::Message { from: NodeId(2), message: Message { envelope, body } });
         member.disk_works();
         assert_eq!(member.node.applier().expect("it runs").applied(), index);
@@ -352,6 +359,7 @@ fn an_order_is_answered_whenever_it_comes() {
             }),
         }
     };
+
     let send = |member: &mut Member<Kv>, body| {
         let Message { envelope, .. } = part(LogId::default(), 0, 0, b"");
         member.input(Input::Message { from: NodeId(2), message: Message { envelope, body } });
@@ -370,11 +378,13 @@ fn an_order_is_answered_whenever_it_comes() {
                 commit: id.index,
             },
         );
+
         member.disk_works();
         send(&mut member, whole(&newer, LogId::new(5, 6)));
         if !(0..steps).all(|_| member.disk_works_once()) {
             break;
         }
+
         let reply = member.answers(Request::Snapshot);
         assert!(
             matches!(
@@ -457,6 +467,7 @@ fn parts_need_not_wait_for_the_disk() {
     member.config.raft.limits.append_bytes_max = 10;
     member.restart();
     member.sent.clear();
+
     let mut parts = (0..).step_by(10).zip(GOLDEN.chunks(10));
     let send = |member: &mut Member<Kv>, (offset, bytes)| {
         member.input(Input::Message {
@@ -466,15 +477,18 @@ fn parts_need_not_wait_for_the_disk() {
     };
     parts.by_ref().take(7).for_each(|next| send(&mut member, next));
     assert_eq!(wanted(&mut member), [10, 20], "three parts wait, so the others get no answer");
+
     send(&mut member, (60, &GOLDEN[60..70]));
     member.disk_works();
     assert_eq!(wanted(&mut member), [60], "the last one had no room");
     send(&mut member, (80, &GOLDEN[80..90]));
     assert_eq!(wanted(&mut member), [60], "another one is missing");
+
     for (offset, bytes) in (60..).step_by(10).zip(GOLDEN[60..].chunks(10)) {
         send(&mut member, (offset, bytes));
         member.disk_works();
     }
+
     assert_eq!(member.node.applier().expect("it runs").applied(), LogIndex(4));
     assert!(
         member
@@ -492,6 +506,7 @@ fn a_transfer_goes_on_after_a_restart() {
     let mut member = Member::new(1, 3, Kv::default());
     member.config.raft.limits.append_bytes_max = 10;
     member.restart();
+
     let send = |member: &mut Member<Kv>, offset: usize| {
         let message =
             part(last, all, offset as u64, &GOLDEN[offset..GOLDEN.len().min(offset + 10)]);
@@ -503,6 +518,7 @@ fn a_transfer_goes_on_after_a_restart() {
     member.sent.clear();
     send(&mut member, 0);
     assert_eq!(wanted(&mut member), [40]);
+
     let seen: Vec<_> =
         (40..GOLDEN.len()).step_by(10).flat_map(|offset| send(&mut member, offset)).collect();
     assert!(seen.contains(&(Work::Restoring, 0, Some(all))));
@@ -528,6 +544,7 @@ fn parts_that_make_no_snapshot_change_nothing() {
         member.input(Input::Message { from: NodeId(2), message });
         member.disk_works();
     }
+
     let core = member.node.core().expect("it runs");
     assert_eq!((core.log().last(), core.commit_index()), (LogId::default(), LogIndex(0)));
     assert!(!member.observed.iter().any(|seen| matches!(seen, Observation::LogReplaced { .. })));
@@ -542,6 +559,7 @@ fn snapshots_that_piled_up_behind_a_slow_log_are_removed_when_it_is_durable() {
     member.config.raft.log.segment_bytes = 2_048;
     member.files.clear();
     member.restart();
+
     let command = Command::Session {
         session: SessionId(1),
         sequence: 1,
@@ -549,6 +567,7 @@ fn snapshots_that_piled_up_behind_a_slow_log_are_removed_when_it_is_durable() {
         command: [0; 3_000],
     }
     .encode();
+
     for index in 1..=12 {
         let prev = if index == 1 { LogId::default() } else { LogId::new(1, index - 1) };
         let entries =
@@ -563,6 +582,7 @@ fn snapshots_that_piled_up_behind_a_slow_log_are_removed_when_it_is_durable() {
         member.disk_works_once();
         member.disk_works_on_snapshots();
     }
+
     assert!(snapshots(&member).len() > 2);
     // No further snapshot follows, which would remove the old ones.
     while !member.node.snapshots_under_way().is_empty() {
@@ -580,6 +600,7 @@ fn commands_that_a_snapshot_has_replaced_wait_no_more() {
     member.config.raft.limits.append_entries_max = 1;
     member.restart();
     member.node.apply_when_asked();
+
     let command = Payload::Command(Command::<Bytes>::Register.encode());
     let entries =
         [1, 2, 3].map(|index| Entry { id: LogId::new(1, index), payload: command.clone() }).into();
@@ -654,15 +675,18 @@ fn each_step_of_a_start_keeps_the_snapshot_that_covers_a_damaged_entry() {
     member.restart();
     member.lead();
     member.answers(Request::Snapshot);
+
     let (_, log) =
         member.files.iter_mut().find(|(name, _)| name.0.ends_with(".log")).expect("a segment");
     let at = log.windows(3).position(|bytes| bytes == b"one").expect("the value");
     log[at] ^= 1;
     member.begin_restart();
+
     let mut crashes = Vec::new();
     while member.disk_works_once() {
         crashes.push(member.files.clone());
     }
+
     for (step, files) in crashes.into_iter().enumerate() {
         member.files = files;
         member.restart();

@@ -109,6 +109,7 @@ impl Machine {
             Boot { now, entropy: 1, number: BootNumber(self.boots) },
             &mut effects,
         );
+
         for _ in 0..200 {
             for effect in effects.drain() {
                 match effect {
@@ -117,6 +118,7 @@ impl Machine {
                     _ => {}
                 }
             }
+
             if let Some((op, what)) = queue.pop_front() {
                 node.handle(
                     now,
@@ -145,6 +147,7 @@ impl Machine {
         let Some(&(_, fault)) = self.faults.iter().rfind(hits) else {
             return Some(self.disk.carry_out(op));
         };
+
         match fault {
             Fault::Error | Fault::ReadErrors(_) => Some(Err(DiskError::Io)),
             Fault::NoSpace => Some(Err(DiskError::NoSpace)),
@@ -196,6 +199,7 @@ impl Machine {
             (_, wrong) = files.swap_remove(self.draws.below(files.len()));
             wrong.resize(right.len(), 0);
         }
+
         // Two wrong reads of the log's end that agree cannot be told from a torn write. So the
         // second one differs.
         let is_second = self.operations.len() > self.faults[0].0 + 1;
@@ -237,6 +241,7 @@ fn follower() -> Member<Kv> {
         member.restart();
         member
     });
+
     for round in 0..40 {
         members[0].tick();
         members[1].boot.now = members[0].boot.now;
@@ -253,6 +258,7 @@ fn follower() -> Member<Kv> {
             }
         }
     }
+
     let [_, mut follower] = members;
     // Without a schedule, the node reserves no room, which each case would copy.
     (follower.config.raft.snapshots.entries, follower.config.raft.snapshots.bytes) = (0, 0);

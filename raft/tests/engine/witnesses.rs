@@ -53,6 +53,7 @@ fn a_witness_leads_until_a_replica_has_its_log() {
     write(&mut group, 0, 1, b"-one-");
     (group.is_down[0], group.is_down[1]) = (true, false);
     group.hears = |body| !matches!(body, Body::TakeOver {});
+
     let leads = |group: &Group| {
         matches!(group.members[WITNESS].node.core().expect("it runs").role(), Role::Leader(_))
     };
@@ -61,6 +62,7 @@ fn a_witness_leads_until_a_replica_has_its_log() {
             group.tick();
         }
     }
+
     assert!(leads(&group), "nobody else has the command");
     assert_eq!(answer(&mut group, WITNESS, Request::Register), Reply::Refused(Refused::Busy));
     group.hears = ALL;
@@ -103,6 +105,7 @@ fn a_witness_keeps_no_state_and_names_the_leader() {
     };
     let applied = group.members[0].node.applier().expect("it runs").applied();
     assert_eq!(here(&group), (true, Vec::new(), applied));
+
     let leader = Some(NodeId(1));
     for request in
         [Request::LocalQuery { query: b"?"[..].into() }, command(SessionId(2), 2, b"-two-")]
@@ -112,11 +115,13 @@ fn a_witness_keeps_no_state_and_names_the_leader() {
             Reply::Refused(Refused::NotLeader { leader })
         );
     }
+
     let order = Request::HandOver { to: Some(NodeId(4)), within_ns: 1_000_000_000 };
     assert_eq!(
         answer(&mut group, 0, order),
         Reply::NotHandedOver(HandoverError::Witness(NodeId(4)))
     );
+
     group.restart(WITNESS);
     write(&mut group, 0, 3, b"-three-");
     (0..9).for_each(|_| group.tick());
@@ -151,12 +156,14 @@ fn a_witness_that_returns_as_a_replica_keeps_its_new_state() {
     group.restart(0);
     group.is_down[1] = true;
     assert_eq!(group.leader(99), Some(0));
+
     group.is_down[1] = false;
     (0..9).for_each(|_| group.tick());
     assert!(matches!(
         answer(&mut group, 0, Request::Change(Change::default().without(NodeId(4)))),
         Reply::Changed { .. }
     ));
+
     group.is_down[WITNESS] = true;
     group.members[0].ask(9, Request::Change(Change::default().voter(NodeId(4))));
     group.deliver();
@@ -180,6 +187,7 @@ fn reads_at_a_replica_do_not_use_up_the_term_of_a_witness() {
     write(&mut group, 0, 1, b"-one-");
     (group.is_down[0], group.is_down[1]) = (true, false);
     group.hears = |body| !matches!(body, Body::TakeOver {});
+
     let leads = |group: &Group| {
         matches!(group.members[WITNESS].node.core().expect("it runs").role(), Role::Leader(_))
     };
@@ -188,6 +196,7 @@ fn reads_at_a_replica_do_not_use_up_the_term_of_a_witness() {
             group.tick();
         }
     }
+
     for id in 100..200 {
         group.members[1].ask(id, Request::FollowerQuery { query: Default::default() });
         group.deliver();
@@ -227,6 +236,7 @@ fn a_witness_asks_another_replica_if_one_does_not_take_over() {
     }
     group.wake(WITNESS);
     assert!(matches!(core(&group, WITNESS).role(), Role::Leader(_)));
+
     group.hears = ALL;
     group.loses = |message| {
         message.envelope.to.node == NodeId(1) && matches!(message.body, Body::TakeOver {})
@@ -317,6 +327,7 @@ fn a_witness_tells_one_replica_at_a_time() {
         if ordered.is_empty() {
             witness.tick();
         }
+
         let now = witness.boot.now;
         for _ in 0..9 {
             group.members.iter_mut().for_each(|member| member.disk_works());
@@ -336,6 +347,7 @@ fn a_witness_tells_one_replica_at_a_time() {
             }
         }
     }
+
     ordered.dedup();
     assert_eq!(ordered, [NodeId(2)]);
     assert_eq!(group.leader(1), Some(1));

@@ -130,6 +130,7 @@ fn a_file_in_the_place_of_a_folder_is_named_and_left() {
         assert!(matches!(error, OpenError::NotAFolder { path: found, .. } if found == path));
         assert!(text.ends_with("node: found a file, expected a folder"), "{text}");
     }
+
     assert_eq!(fs::read(&path).unwrap(), b"precious");
     let path = path.with_file_name("other");
     fs::create_dir(&path).unwrap();
@@ -188,6 +189,7 @@ fn a_damaged_boot_file_is_refused_and_kept() {
     let good = fs::read(&file).unwrap();
     let mut rotten = good.clone();
     rotten[12] = b'9';
+
     let longer = [&good[..], b"\n"].concat();
     for bad in [
         b"",
@@ -287,18 +289,21 @@ fn after_a_failed_sync_none_succeeds() {
     let [full, other] = ["full", "other"].map(FileName::from);
     let write = DiskOp::Write { file: full.clone(), offset: 0, bytes: "abc".into() };
     assert_eq!(files.execute(&write), Err(DiskError::NoSpace));
+
     let failure = files.last_failure().unwrap().to_string();
     let expected = format!(
         "{}: cannot be written: No space left on device (os error 28)",
         path.join("log/full").display()
     );
     assert_eq!(failure, expected);
+
     files.execute(&DiskOp::Create { file: other.clone() }).unwrap();
     files.execute(&DiskOp::Sync { file: other.clone() }).unwrap();
     assert_eq!(files.execute(&DiskOp::Sync { file: full }), Err(DiskError::Io));
     assert_eq!(files.execute(&DiskOp::Sync { file: other.clone() }), Err(DiskError::Io));
     assert_eq!(files.execute(&DiskOp::SyncDir), Err(DiskError::Io));
     assert!(files.last_failure().unwrap().to_string().contains("a sync failed before"));
+
     // Reads still work.
     assert_eq!(
         files.execute(&DiskOp::Read { file: other, offset: 0, len: 9 }),
@@ -327,6 +332,7 @@ fn a_long_durable_write_is_all_there_and_at_its_place() {
     let (_, mut files) = open(&path);
     let [file, full] = ["file", "full"].map(FileName::from);
     files.execute(&DiskOp::Create { file: file.clone() }).unwrap();
+
     let bytes: Bytes =
         (0..9_500_000_u32).map(|at| at.to_le_bytes()[0] ^ at.to_le_bytes()[2]).collect();
     let write = |file: &FileName, offset| DiskOp::WriteSync {
@@ -335,10 +341,12 @@ fn a_long_durable_write_is_all_there_and_at_its_place() {
         bytes: bytes.clone(),
     };
     assert_eq!(files.execute(&write(&file, 77)), Ok(DiskReply::Done));
+
     let read = DiskOp::Read { file: file.clone(), offset: 0, len: 10_000_000 };
     let Ok(DiskReply::Bytes(found)) = files.execute(&read) else { panic!("not read") };
     assert_eq!((found.len(), &found[..77]), (77 + bytes.len(), &[0; 77][..]));
     assert!(found[77..] == bytes[..]);
+
     let end = u64::try_from(i64::MAX).unwrap();
     assert_eq!(files.execute(&write(&file, end - 9_000_000)), Err(DiskError::NoSpace));
     assert_eq!(
@@ -356,6 +364,7 @@ fn what_is_no_file_is_listed_and_not_touched() {
     let (_, mut files) = open(&path);
     fs::create_dir(path.join("log/folder")).unwrap();
     symlink("nowhere", path.join("log/dangling")).unwrap();
+
     let Ok(DiskReply::Files(list)) = files.execute(&DiskOp::List) else { panic!("not listed") };
     assert_eq!(list.iter().map(|(name, _)| &*name.0).collect::<Vec<_>>(), ["dangling", "folder"]);
     let folder = FileName::from("folder");
@@ -365,11 +374,13 @@ fn what_is_no_file_is_listed_and_not_touched() {
         files.execute(&DiskOp::Read { file: folder, offset: 0, len: 1 }),
         Err(DiskError::Io)
     );
+
     let failure = files.last_failure().unwrap().to_string();
     assert!(
         failure.ends_with("log/folder: cannot be read: Is a directory (os error 21)"),
         "{failure}"
     );
+
     let beside = FileName::from("../beside");
     assert_eq!(files.execute(&DiskOp::Create { file: beside }), Err(DiskError::Io));
     assert!(
@@ -397,6 +408,7 @@ fn files_that_need_not_be_open_are_closed() {
         let bytes = Bytes::copy_from_slice(file.0.as_bytes());
         files.execute(&DiskOp::WriteSync { file: file.clone(), offset: 0, bytes }).unwrap();
     }
+
     let open_files = || {
         let links = fs::read_dir("/proc/self/fd")
             .unwrap()
@@ -404,6 +416,7 @@ fn files_that_need_not_be_open_are_closed() {
         links.filter(|link| link.starts_with(&log) && *link != log).count()
     };
     assert!((1..40).contains(&open_files()), "{}", open_files());
+
     for file in &names {
         let read = DiskOp::Read { file: file.clone(), offset: 0, len: 99 };
         assert_eq!(
@@ -430,6 +443,7 @@ fn files_of_an_earlier_boot_are_renamed_over_open_ones() {
         files.execute(&write(file)).unwrap();
     }
     drop(files);
+
     let (_, mut files) = open(&path);
     let read = DiskOp::Read { file: old.clone(), offset: 0, len: 9 };
     assert_eq!(files.execute(&read), Ok(DiskReply::Bytes("old".into())));
@@ -520,6 +534,7 @@ fn a_write_that_was_torn_is_wiped_out_and_what_was_synced_stays() {
     let synced = [entry(1, 5000), entry(2, 5000)];
     let id = store.start([append(&synced)]);
     assert_eq!(store.run(), StoreEvent::Durable(id));
+
     let Ok(DiskReply::Files(list)) = store.files.execute(&DiskOp::List) else {
         panic!("not listed")
     };
@@ -529,11 +544,13 @@ fn a_write_that_was_torn_is_wiped_out_and_what_was_synced_stays() {
     store.start([append(&[entry(3, 5000)])]);
     store.run();
     drop(store);
+
     // This simulates a power loss before the sync, with only the first 2,000 bytes written.
     let mut torn = fs::read(&segment).unwrap();
     assert!(torn[end + 5000..].iter().any(|byte| *byte != 0));
     torn[end + 2000..].fill(0);
     fs::write(&segment, &torn).unwrap();
+
     let (_, recovered) = Store::boot(&path);
     assert_eq!(recovered.torn_bytes, 2000);
     assert_eq!(recovered.whole_entries().unwrap(), synced);
@@ -555,6 +572,7 @@ fn whatever_is_written_is_read_as_it_was_written_last() {
         if reserves {
             execute(DiskOp::Allocate { file: file.clone(), len: 12 << 20 });
         }
+
         let mut expected = vec![0; if reserves { 12 << 20 } else { 0 }];
         let mut draws = Draws(77);
         for round in 0..120_u32 {
@@ -564,12 +582,14 @@ fn whatever_is_written_is_read_as_it_was_written_last() {
             let (file, offset) = (file.clone(), at as u64);
             expected.resize(expected.len().max(at + bytes.len()), 0);
             expected[at..at + bytes.len()].copy_from_slice(&bytes);
+
             let is_durable = draws.below(4) > 0;
             execute(if is_durable {
                 DiskOp::WriteSync { file, offset, bytes }
             } else {
                 DiskOp::Write { file, offset, bytes }
             });
+
             if round % 10 == 9 {
                 let read = execute(DiskOp::Read {
                     file: "one".into(),

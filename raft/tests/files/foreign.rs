@@ -80,10 +80,12 @@ fn what_may_be_a_part_of_the_log_is_refused_by_all() {
         assert_eq!(dry_run(&path), Err(expected));
         fs::remove_file(log.join(name)).unwrap();
     }
+
     // The log's only segment is hidden under another name. The store must not create a second log
     // beside it.
     let hidden = format!(".{segment}.Xa9bQz");
     fs::rename(log.join(&segment), log.join(&hidden)).unwrap();
+
     let expected = StoreError::UnknownFile { file: hidden.as_str().into() };
     assert_eq!(boot(&path), StoreEvent::Failed(expected.clone()));
     assert_eq!(dry_run(&path), Err(expected));

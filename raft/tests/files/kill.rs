@@ -150,6 +150,7 @@ impl Store {
             let id = self.id();
             self.wal.persist(id, what);
         }
+
         if tells_too_early {
             tell(next);
         }
@@ -157,6 +158,7 @@ impl Store {
         if !tells_too_early {
             tell(next);
         }
+
         let purged = next.purged();
         if purged != next {
             let id = self.id();
@@ -275,6 +277,7 @@ fn killed(folder: &Path, number: usize, too_early: bool, before: At) -> Result<O
         (0..draw % 16).for_each(|_| told.extend(running.told()));
         sleep(Duration::from_micros((draw >> 8) % 1_500));
     }
+
     running.kill();
     told.extend(std::iter::from_fn(|| running.told()));
     let mut last = None;

@@ -221,6 +221,7 @@ pub fn run_once<A: Arena<Raft>>(scenario: &Scenario, seed: u64, checks: bool) ->
         |_, _| {},
         &mut (),
     );
+
     let outcome = run.unwrap_or_else(|error| panic!("{error}")).finish(&mut ());
     assert!(outcome.violation.is_none(), "seed {seed}: {:?}", outcome.violation);
     assert!(outcome.operations > 800, "seed {seed}: {} operations", outcome.operations);

@@ -29,12 +29,14 @@ pub fn print(samples: &Samples) {
             println!("{:<24}{on:<10}{figure:>12}  {}", row.name, row.unit);
         }
     }
+
     let (messages, commits) = messages_per_commit();
     println!(
         "messages per commit, loaded: {} ({messages} for {commits})",
         decimal(messages, commits)
     );
     println!("operations per run of 10 virtual seconds: {}", operations_per_run());
+
     for what in ["world_clone", "run_clone"] {
         let Some((short, long)) = samples
             .median_ns(&format!("{what}/1000"))

@@ -167,6 +167,7 @@ fn run_with(commits: u64) -> Run<KvSubject> {
             .max()
             .unwrap_or(0)
     };
+
     while committed(&run) < commits {
         assert!(!run.is_over(), "{} commits", committed(&run));
         (0..1_000).for_each(|_| run.step(&mut ()));

@@ -325,6 +325,7 @@ mod tests {
                     now_ns = event.map_or(now_ns, |event| event.at_ns);
                 }
             }
+
             while let Some(event) = heap.pop() {
                 prop_assert_eq!(queue.pop(), Some(event));
             }

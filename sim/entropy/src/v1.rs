@@ -122,10 +122,12 @@ impl Sink for Fold {
                 .wrapping_add(fold(c ^ K2, d ^ self.state.rotate_left(29)));
             self.state = product ^ K1;
         }
+
         let mut words = blocks.remainder().chunks_exact(8);
         for eight in &mut words {
             self.u64(word(eight, 0));
         }
+
         let rest = words.remainder();
         if !rest.is_empty() {
             let mut eight = [0; 8];
@@ -199,6 +201,7 @@ mod tests {
             })
             .chain([hash(&bytes)])
             .collect();
+
         seen.sort_unstable();
         seen.dedup();
         assert_eq!(seen.len(), bytes.len() * 8 + 1);

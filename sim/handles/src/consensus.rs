@@ -69,6 +69,7 @@ impl Consensus {
             return self.boots(at, (cluster, origin), id, sight);
         }
         let Some(folder) = &mut self.folders[position(node)] else { return };
+
         let cluster = &mut self.clusters[folder.member.0];
         match *report {
             Report::Node(ref observation) => {
@@ -103,6 +104,7 @@ impl Consensus {
                 });
                 self.clusters.len() - 1
             });
+
         if let Some(folder) =
             self.folders[position(at.node)].as_ref().filter(|folder| folder.member != (place, id))
         {
@@ -195,6 +197,7 @@ impl Cluster {
             }
             _ => return,
         };
+
         self.see(at, &seen, sight);
         if let Observation::Applied { index, command: Some((session, sequence)), .. } = *observation
         {

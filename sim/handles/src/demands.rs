@@ -61,6 +61,7 @@ impl HandleHooks {
             // A late membership change may have left the quorum to machines that stay down.
             cx.quorum_or_end(self);
         }
+
         let violation = |what| {
             Violation::new(
                 Property::Liveness,
@@ -86,6 +87,7 @@ impl HandleHooks {
         {
             return Some((None, what));
         }
+
         if let Some(kind) = unserved(cx, [TRIES_MIN; 2]).filter(|_| !self.waits_for_upgrade(cx)) {
             return Some((None, format!("no {kind} that began after the healing is answered")));
         }
@@ -100,6 +102,7 @@ impl HandleHooks {
                 format!("operation {number} of client {client} has no outcome"),
             ));
         }
+
         let (roster, goal) = (&cx.judge.roster, &mut self.goal);
         goal.reach.take_if(|(term, _)| *term != roster.seat(leader).term || !goal.is_draining);
         let (_, last) =
@@ -197,6 +200,7 @@ pub(super) fn unserved(cx: &Cx<'_>, tries_min: [usize; 2]) -> Option<&'static st
             && tries.filter(|tried| is_late(Some(tried.invoked_at))).count()
                 >= tries_min[usize::from(is_read)]
     };
+
     // Each client of the outside has a `ClusterClient`, which must recover by itself.
     let is_stuck = cx.clients.iter().filter(|client| !client.is_finished()).any(|client| {
         !is_late(client.caller().read_ns.max(client.caller().wrote_ns))

@@ -80,6 +80,7 @@ impl Judge {
             }
             _ => {}
         }
+
         self.calls.service.event(event);
         self.calls.event(at, event, &self.roster, &mut self.sight);
         self.sight.event(at_ns, event);

@@ -150,6 +150,7 @@ impl System for Handles {
         if plan.faults.iter().any(|fault| fault.ends == Ends::Never) {
             ignored.extend(end_partial_faults(Arc::make_mut(&mut plan)).then_some("permanent"));
         }
+
         let directory = Directory::default();
         let operator = operator::Operator::new(&plan, &directory, Arc::clone(&self.service));
         let node = |me| {
@@ -168,6 +169,7 @@ impl System for Handles {
                 },
             )
         };
+
         let mut world = settings::world(&plan);
         // A client of the plan is a task of the program that it asks, so no network is between
         // them.

@@ -128,6 +128,7 @@ impl Local {
         };
         self.early.take();
         self.report(Report::Serves);
+
         let exit = async {
             let why = member.ended().await;
             // The calls that the end has woken return first, so that their failures are judged.

@@ -17,6 +17,7 @@ pub(super) fn of(local: &Local) -> View {
             local.early.borrow().lock().unwrap_or_else(PoisonError::into_inner).clone(),
         ),
     };
+
     if status == Status::default() {
         let is_outside = local.config.me == outside(&local.config.plan);
         let line = if is_outside {
@@ -26,6 +27,7 @@ pub(super) fn of(local: &Local) -> View {
         };
         return View { lines: vec![line.to_owned()], fields: json!({ "outside": is_outside }) };
     }
+
     let mut lines = vec![format!("{place} as {status}")];
     let Status {
         cluster,
@@ -40,6 +42,7 @@ pub(super) fn of(local: &Local) -> View {
         problems,
         ..
     } = status;
+
     let named = |Member { id, kind, address, .. }| {
         format!("{id} ({kind} at {})", address.as_deref().unwrap_or("no address"))
     };
@@ -52,6 +55,7 @@ pub(super) fn of(local: &Local) -> View {
             .iter()
             .map(|problem| format!("has the problem `{}`: {}", problem.kind.name(), problem.text)),
     );
+
     let fields = json!({
         "cluster": cluster.0,
         "member": id.0,

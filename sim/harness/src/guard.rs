@@ -138,6 +138,7 @@ impl Guard {
                 ));
             }
         };
+
         ran.judged.cpu_ns_apart += cpu_ns;
         ran.own_marks = std::mem::take(&mut self.marks());
         if let Some(failure) = ran

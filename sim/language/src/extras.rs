@@ -98,6 +98,7 @@ fn deployment(plan: &Plan, what: &What) -> Option<Deployment> {
     else {
         return None;
     };
+
     Some(Deployment {
         spare: spare.low,
         learners: learners.low,

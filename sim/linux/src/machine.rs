@@ -135,6 +135,7 @@ impl Machine {
             *starts += 1;
             (format!("client{number}"), Ipv4Addr::new(127, 1, 1, number), disk.inodes(), *starts)
         };
+
         let (wall_ns, stormy_ns) =
             (config.wall_ns + elapsed_ns, config.stormy_ns.saturating_sub(elapsed_ns));
         let entropy = mix(self.boot.entropy, number.into(), starts, 0, 0);
@@ -205,6 +206,7 @@ impl Machine {
                 }
             }
         }
+
         // A client's next step after its disk takes a moment, so that time passes.
         *deadline_ns = kernel.deadline_ns().max(now_ns + 10_000);
         if number == SERVER && !self.was_idle && kernel.is_idle() {

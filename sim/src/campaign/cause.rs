@@ -52,6 +52,7 @@ pub(super) fn of_released_message(property: Property, message: &str) -> Cause {
         }
         _ => None,
     };
+
     Cause {
         property,
         check: check.map(str::to_owned),
@@ -175,6 +176,7 @@ mod tests {
                 "found monotone: node _ is in term _ after it was in term _, expected a stall",
             ),
         ];
+
         for (property, messages, wanted) in rows {
             for message in messages {
                 assert_eq!(cause(property, message), format!("{property}: {wanted}"));
@@ -230,6 +232,7 @@ mod tests {
             election_timeout_ns: 10,
             bound_election_timeouts: 10,
         };
+
         let apart = vec![replica, Replica { node: 2, commit_index: 3, ..replica }];
         let ends = [
             EndOfRun {
@@ -249,6 +252,7 @@ mod tests {
             EndOfRun { owed: vec![(1, 7)], replicas: apart.clone(), ..well.clone() },
             EndOfRun { replicas: apart, outside: vec![3], ..well },
         ];
+
         for (end, (demand, words)) in ends.iter().zip(DEMANDS) {
             assert_eq!(end.first_unmet(), Some(demand));
             assert_eq!(

@@ -43,6 +43,7 @@ pub(crate) fn curve(
         step();
         (event, count)
     };
+
     let mut curve = BTreeMap::from_iter((0..=EVEN).map(|n| point(events * n / EVEN)));
     for _ in 0..FURTHER {
         let rises = curve

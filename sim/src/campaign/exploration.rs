@@ -153,6 +153,7 @@ impl Exploration {
         if !is_planned || !self.scenarios[job.scenario].ended.insert(job.seed) {
             return None;
         }
+
         let is_new = self.scenarios[job.scenario].findings.add(findings);
         if self
             .scenarios
@@ -238,6 +239,7 @@ impl Exploration {
             shares[general] = shares[general].max(others);
             Some((general, others + shares[general]))
         };
+
         if let (Some((bare, bare_runs)), Some((handles, handle_runs))) =
             (double(false), double(true))
         {
@@ -259,6 +261,7 @@ impl Exploration {
             }
             shares[bare] += (handle_runs * (HANDLES_ONE_IN - 1)).saturating_sub(bare_runs);
         }
+
         let cheap =
             shares.iter_mut().zip(&self.scenarios).filter(|(_, scenario)| scenario.name == GENERAL);
         cheap.for_each(|(share, _)| *share *= GENERAL_RUNS);
@@ -276,6 +279,7 @@ impl Exploration {
             below += weight;
             1 + u64::try_from(below * spare / all - before).unwrap_or(0)
         };
+
         // A part of the engine that does nothing breaks no rule. Only a missing mark shows it, so
         // the search for one is quick.
         let seeks = |scenario: &Explored| {
@@ -285,6 +289,7 @@ impl Exploration {
                 scenario.runs.saturating_mul(7).min(RUNS_TO_MISS.saturating_sub(scenario.runs))
             }
         };
+
         weights
             .iter()
             .map(share)
@@ -366,6 +371,7 @@ mod tests {
             }
             assert_eq!(exploration.scenarios[0].runs, runs);
         }
+
         assert_eq!(exploration.scenarios[0].missing(), [Mark::Busy]);
         assert_eq!(
             (exploration.scenarios[1].runs, exploration.scenarios[1].missing()),
@@ -453,10 +459,12 @@ mod tests {
         )
         .jobs();
         assert!((2..12).all(|at| jobs.iter().filter(|job| job.scenario == at).count() > 8));
+
         let runs_of = |scenarios: std::ops::Range<usize>| {
             jobs.iter().filter(|job| scenarios.contains(&job.scenario)).count()
         };
         assert!(runs_of(1..2) >= runs_of(2..12), "the general scenario has half of them");
+
         for part in [&jobs[..], &jobs[..200]] {
             let handles = part.iter().filter(|job| (1..12).contains(&job.scenario)).count() as u64;
             let general = part.iter().filter(|job| job.scenario == 0).count() as u64;

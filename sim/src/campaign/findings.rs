@@ -206,6 +206,7 @@ mod tests {
             all.add(one);
             backwards.add(other);
         }
+
         assert_eq!(all, backwards);
         let (cause, alike) = all.causes.first_key_value().expect("a failure");
         assert_eq!((all.causes.len(), alike.runs, all.failed()), (1, 4, 4), "{all:?}");
@@ -213,6 +214,7 @@ mod tests {
             (cause.as_str(), alike.verdict),
             ("expect: found a run that passed, expected a stall", Verdict::Liveness)
         );
+
         let fewest = failed
             .iter()
             .flat_map(|one| one.causes.values())

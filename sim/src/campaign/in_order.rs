@@ -30,6 +30,7 @@ pub(crate) fn in_order<T: Send>(
             }
         }
     };
+
     std::thread::scope(|scope| {
         (1..jobs.min(count)).for_each(|_| drop(scope.spawn(worker)));
         worker();

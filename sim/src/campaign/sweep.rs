@@ -236,6 +236,7 @@ impl Sweep<'_> {
         lock(&sums.0).has_handles = tested.system.has_handles();
         lock(&sums.0).listed_marks =
             tested.extras.iter().map(|extras| extras.marks.clone()).collect();
+
         let refused = Mutex::new(None);
         let work = || {
             while let Some((i, job)) = self.take(&next) {
@@ -306,6 +307,7 @@ impl Sweep<'_> {
         for job in self.jobs {
             last_seeds[job.scenario] = job.seed.max(last_seeds[job.scenario]);
         }
+
         loop {
             let mut jobs = Vec::new();
             for (scenario, last) in last_seeds.iter_mut().enumerate() {
@@ -317,6 +319,7 @@ impl Sweep<'_> {
                 }));
                 *last = last.wrapping_add(runs);
             }
+
             if jobs.is_empty() || self.stop.load(Ordering::Relaxed) {
                 return Ok(());
             }
@@ -466,6 +469,7 @@ impl Parts {
                 &[sweep.how.arena.cannot(), &self.cannot, &[Capability::Deployment]].concat(),
             );
         }
+
         let runs_min = if self.searches { SEARCHED_RUNS_MAX } else { RUNS_FOR_MARKS };
         let has_judged_nothing =
             !vacuity::missing_premises(&self.accounts, at, tally.runs).is_empty();

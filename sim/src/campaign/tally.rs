@@ -153,6 +153,7 @@ impl Tally {
         let Some(outcome) = &judged.outcome else {
             return;
         };
+
         self.events += outcome.events;
         self.messages += outcome.messages;
         self.operations += outcome.operations;
@@ -165,12 +166,14 @@ impl Tally {
         for (kind, count) in &outcome.faults {
             *self.faults.entry(kind.clone()).or_default() += count;
         }
+
         for (kind, count) in &outcome.suppressed {
             *self.suppressed.entry(kind).or_default() += count;
         }
         for (what, count) in &outcome.inexpressible {
             *self.inexpressible.entry(what).or_default() += count;
         }
+
         for (mark, count) in &outcome.marks {
             *self.marks.entry(*mark).or_default() += count;
         }
@@ -316,10 +319,12 @@ mod tests {
             tally.be_strict();
             (tally.untried.get(&0).map(|why| why.name()), tally.verdict == Some(Verdict::Vacuous))
         };
+
         let plain = scenario(fault, "");
         assert_eq!(why(&plain, 20, 20, 1), (None, false));
         assert_eq!(why(&plain, 20, 0, 0), (Some("never"), true));
         assert_eq!(why(&plain, 20, 20, 0), (Some("forbidden"), true));
+
         let story = scenario(fault, r#""fault_suppressed_by_atlas""#);
         assert_eq!(why(&story, 20, 20, 0).0, None, "it is there to be forbidden");
         let rare = scenario(&fault.replace("what", "chance_ppm: 100_000, what"), "");
@@ -342,6 +347,7 @@ mod tests {
             ),
             "the other cut will do"
         );
+
         assert!(
             out(Mark::ClientRetried, &[Capability::Loss], &[Capability::Loss]),
             "nothing else goes wrong"

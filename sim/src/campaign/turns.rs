@@ -134,6 +134,7 @@ impl Order {
             Some(_) => run / 2,
             None => run,
         };
+
         let (first, second) = if run.is_multiple_of(2) {
             (&self.swarms, &self.others)
         } else {

@@ -56,10 +56,12 @@ impl Aftermath {
                     .map(Property::name)
                     .contains(&&*record.property)
             };
+
             if program().record(path).is_ok_and(is_elusive) {
                 continue;
             }
             let Ok(mut failing) = Failing::read(path) else { continue };
+
             if failing.is_fresh() {
                 let is_first = !causes.contains(&failing.cause);
                 causes.push(failing.cause.clone());
@@ -93,6 +95,7 @@ impl Aftermath {
                     Err(Refused(why)) => eprintln!("{why}"),
                 }
             }
+
             show(path, failing.judged);
             if let Some(pages) = &self.report {
                 // If the folder cannot be made, the page cannot be written, and that error is

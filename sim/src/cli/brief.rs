@@ -23,6 +23,7 @@ pub(crate) fn times(text: &str) -> String {
             rest = behind;
             continue;
         }
+
         let is_of_word = |c: char| c.is_alphanumeric() || "._/-".contains(c);
         let len = match time(rest) {
             Some((ns, len)) if !rest[len..].starts_with(char::is_alphanumeric) => {
@@ -115,6 +116,7 @@ mod tests {
         ] {
             assert_eq!(super::times(text), brief);
         }
+
         for text in [
             "seeds/a-12345678s.ron",
             "put \"12345678 ns\" and `1234567ns`",

@@ -56,6 +56,7 @@ fn hunt(arguments: &Hunt) -> Result<u8, Refused> {
     };
     let unwritable = |error| Refused(format!("{}: {error}", super::shown::path(&arguments.out)));
     folder::check(&arguments.out).map_err(unwritable)?;
+
     let arena = arena(bug, arguments)?;
     let quarry = Quarry { arena, ..Quarry::new(bug, run::seed_or_said(arguments.seed)?) };
     let (hunted, stopped) = hunt_until(quarry, arguments)?;
@@ -74,10 +75,12 @@ fn hunt(arguments: &Hunt) -> Result<u8, Refused> {
             counted(executions, "execution")
         );
     }
+
     let file = written.as_ref().and_then(|written| written.as_ref().ok());
     if let Some(file) = file {
         eprintln!("again: {} replay {}", shell::command(), shell::quoted(file));
     }
+
     if arguments.json {
         output::json(&HuntJson {
             id: id.to_owned(),
@@ -92,6 +95,7 @@ fn hunt(arguments: &Hunt) -> Result<u8, Refused> {
             stopped,
         })?;
     }
+
     if let Some(stopped) = stopped {
         eprintln!("{}", stopped.describe());
         return Ok(INTERRUPTED);
@@ -121,6 +125,7 @@ fn hunt_until(quarry: Quarry, arguments: &Hunt) -> Result<(Hunted, Option<Stoppe
         };
         hunt::hunt(quarry, &Budget { executions_max, spent: &spent })
     };
+
     let ended = interrupt::until(
         || {
             progress.tick(|| format!("{} executions", progress.bar.position()));
@@ -128,6 +133,7 @@ fn hunt_until(quarry: Quarry, arguments: &Hunt) -> Result<(Hunted, Option<Stoppe
         },
         work,
     );
+
     progress.bar.finish_and_clear();
     match ended {
         Ended::Done(hunted) => Ok((hunted?, None)),

@@ -164,6 +164,7 @@ impl Campaign {
                 counted(self.runs(), "run")
             );
         }
+
         let lost = refused.into_iter().chain(self.histories.as_ref().and_then(Histories::lost));
         let is_incomplete = lost.inspect(|why| eprintln!("{why}")).count() > 0;
         match report.verdict() {
@@ -220,6 +221,7 @@ impl Listener for Campaign {
         if let Some(histories) = &self.histories {
             histories.write(job, judged);
         }
+
         if judged.failure.is_some() {
             self.failed.fetch_add(1, Ordering::Relaxed);
             if let Some(line) = self.failures.add(job, ran, &self.command(job)) {
@@ -229,6 +231,7 @@ impl Listener for Campaign {
                 self.stop.store(true, Ordering::Relaxed);
             }
         }
+
         self.watchdog.ended(&self.command(job));
         self.progress
             .bar

@@ -95,6 +95,7 @@ fn walk_until(plan: &Arc<Plan>, how: How, part: Part) -> Result<(Walk, Option<St
             shown.bar.set_message(points(walk));
         })
     };
+
     let tick = || {
         progress.tick(|| {
             format!(
@@ -105,6 +106,7 @@ fn walk_until(plan: &Arc<Plan>, how: How, part: Part) -> Result<(Walk, Option<St
         });
         false
     };
+
     let ended = interrupt::until(tick, work);
     progress.bar.finish_and_clear();
     match ended {
@@ -135,6 +137,7 @@ fn show(scenario: &str, seed: u64, again: &str, walked: &Walk, verdict: Verdict)
         "{scenario} seed {seed}: {}, and {recovery_points} in the recoveries from them",
         counted(*points, "crash point")
     );
+
     let Facts { disk_operations, rotations, truncations_over_segments, votes, commits } = facts;
     let of_log = format!(
         ", {} at a node, {} over segments, {}, {}",
@@ -143,6 +146,7 @@ fn show(scenario: &str, seed: u64, again: &str, walked: &Walk, verdict: Verdict)
         counted(*votes, "vote"),
         counted(*commits, "commit")
     );
+
     let of_log = if program().system.support().surveys_log { &of_log } else { "" };
     println!("  the run: {}{of_log}", counted(*disk_operations, "disk operation"));
     for (point, violation) in failures {
@@ -157,6 +161,7 @@ fn show(scenario: &str, seed: u64, again: &str, walked: &Walk, verdict: Verdict)
         }
         println!("  again: {again} --only {point}");
     }
+
     match verdict {
         Verdict::Pass => println!("  all well"),
         Verdict::Vacuous if failures.is_empty() => {

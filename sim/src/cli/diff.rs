@@ -40,12 +40,14 @@ pub(super) fn compare((a, one): (&str, &[String]), (b, other): (&str, &[String])
         println!("no difference in {same} events");
         return 0;
     }
+
     for line in &one[same.saturating_sub(CONTEXT)..same] {
         println!("  {line}");
     }
     let at = |lines: &[String]| lines.get(same).cloned().unwrap_or_else(|| "(the end)".to_owned());
     println!("- {}", at(one));
     println!("+ {}", at(other));
+
     let [a, b] = [a, b].map(shown::name);
     println!(
         "the first difference is in line {}, after {same} common ones (- {a}, + {b})",
@@ -64,6 +66,7 @@ fn lines(what: &str) -> Result<Vec<String>, Refused> {
         }
         return Ok(read_file(path)?.lines().map(str::to_owned).collect());
     }
+
     let Some((name, seed)) = what.rsplit_once('@') else {
         return Err(ScenarioError::of_file(
             what,
@@ -72,6 +75,7 @@ fn lines(what: &str) -> Result<Vec<String>, Refused> {
         )
         .into());
     };
+
     let seed: u64 = seed
         .parse()
         .map_err(|_| ScenarioError::of_file(what, format!("seed {seed:?}"), "a number"))?;

@@ -206,6 +206,7 @@ impl Failures {
         let mut causes: Vec<_> =
             parts.causes.values().filter_map(|of| Some((of.first.as_ref()?, of.count))).collect();
         causes.sort_unstable_by_key(|((place, _), _)| *place);
+
         // The failures that will be shown get their budget first.
         let mut told = Vec::from_iter(&parts.told);
         told.sort_by_key(|(place, _)| causes.iter().all(|((first, _), _)| first != *place));
@@ -218,10 +219,12 @@ impl Failures {
                 "each new record runs again for its story, beyond any time limit; Ctrl-C skips that"
             );
         }
+
         let is_done = aftermath.is_some_and(|it| {
             it.work(&records, jobs, |path, judged| drop(runs.insert(path.to_owned(), judged)))
         });
         print_in_ci(&records);
+
         let mut out = String::new();
         // Writing into a string cannot fail.
         for ((place, judged), count) in causes.iter().take(SHOWN_MAX) {
@@ -230,6 +233,7 @@ impl Failures {
             else {
                 continue;
             };
+
             let recorded = seed_file.as_ref().and_then(|file| runs.get(Path::new(file)));
             let told = describe(
                 judged,
@@ -244,6 +248,7 @@ impl Failures {
                 }
             };
         }
+
         if causes.len() > SHOWN_MAX {
             let rest: usize = causes[SHOWN_MAX..].iter().map(|(_, count)| count).sum();
             let _ = writeln!(out, "\nand {}, named above", counted(rest, "more failure"));
@@ -266,11 +271,13 @@ impl Failures {
         if self.recorded == Recorded::OneOfCause && !is_recorded {
             return None;
         }
+
         parts.worst = Some(parts.worst.map_or(failure.verdict, |worst| worst.min(failure.verdict)));
         #[cfg(feature = "mutants")]
         let bug = self.how.bug.map(squall_raft::mutants::Mutant::id);
         #[cfg(not(feature = "mutants"))]
         let bug = None;
+
         let written = Record::of(judged, bug)
             .filter(|_| is_recorded)
             .map(|record| write(record, cause, &self.folder));
@@ -289,6 +296,7 @@ impl Failures {
             }
             (None, None) => format!("{name} seed {seed}: {what}"),
         };
+
         let seed_file = file.map(|file| file.display().to_string());
         parts.keep_first(cause.to_string(), place, seed_file.as_ref(), judged);
         let check = cause.check.clone();

@@ -78,6 +78,7 @@ pub(super) fn until<T: Send + 'static>(
         // This fails if `until` has returned already. Then the result is not needed.
         let _ = tell.send(News::Done(result));
     });
+
     let ended = loop {
         match news.recv_timeout(TICK) {
             Ok(News::Done(Ok(result))) => break Ended::Done(result),

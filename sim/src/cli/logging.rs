@@ -26,9 +26,11 @@ pub(crate) fn install_subscriber(is_replay: bool) {
         .with_timer(origin)
         .with_ansi(colours)
         .with_writer(io::stderr);
+
     // The subscriber would report a failed write with a message, and panic if that fails, too. Such
     // a panic in the middle of a run would be taken for one of the system under test.
     let builder = builder.log_internal_errors(false);
+
     // A replay runs its plan several times, and judges repeat the commands. Only the nodes of the
     // traced run speak.
     let once = dynamic_filter_fn(move |about, _| match Origin::present() {

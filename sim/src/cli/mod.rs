@@ -90,6 +90,7 @@ pub(crate) fn main_with(command: &'static str, words: Vec<OsString>) -> u8 {
     if std::env::var_os("SQUALL_UNORDERED").is_some() {
         crate::run::disorder::plant();
     }
+
     let cli = match Cli::try_parse_from(&words) {
         Ok(cli) => cli,
         Err(error) => {
@@ -100,6 +101,7 @@ pub(crate) fn main_with(command: &'static str, words: Vec<OsString>) -> u8 {
             return u8::try_from(error.exit_code()).unwrap_or(USAGE);
         }
     };
+
     // If this fails, Ctrl-C still ends the process, but without a summary.
     let _ = interrupt::install();
     let code = match catch_unwind(AssertUnwindSafe(|| dispatch(cli.command))) {

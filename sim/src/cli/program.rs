@@ -110,6 +110,7 @@ pub(super) fn choose_programs(line: &mut Vec<OsString>) -> Result<Option<String>
         words.extend(kept.concat());
         eprintln!("the record runs: {}", Options::text(&words));
     }
+
     if words.is_empty() {
         return Ok(None);
     }

@@ -53,11 +53,13 @@ pub(super) fn replay(arguments: &Replay) -> Result<u8, Refused> {
             "found --arena beside a record of the arena {arena}, expected neither or the same"
         )));
     }
+
     let is_record = record.is_some();
     let (mut replayed, how) = match record {
         Some(record) => (guarded(&record)?, how_of(&record)),
         None => seed(arguments)?,
     };
+
     // A user's code may hang, so further runs get a time limit.
     let how = How { apart: program().name.is_some(), ..how };
     // The fingerprint does not cover a user's sources. Another hash then means that they have
@@ -70,6 +72,7 @@ pub(super) fn replay(arguments: &Replay) -> Result<u8, Refused> {
             .map_err(|why| Refused(format!("--debug-at: {why}")))?;
         return Ok(0);
     }
+
     if let Some(binary) = &arguments.against {
         return against(binary, &arguments.what, is_record, &replayed.judged.plan, how);
     }
@@ -88,6 +91,7 @@ pub(super) fn replay(arguments: &Replay) -> Result<u8, Refused> {
     if let Some(state) = state.as_ref().filter(|_| !in_trace && !arguments.json) {
         println!("{state}");
     }
+
     if arguments.json {
         output::json(&ReplayJson {
             name: judged.plan.scenario.clone(),
@@ -103,6 +107,7 @@ pub(super) fn replay(arguments: &Replay) -> Result<u8, Refused> {
             story: arguments.story.then_some(story),
         })?;
     }
+
     let verdict =
         if replayed.same_hash == Some(false) { Verdict::Nondeterminism } else { judged.verdict() };
     match (traced, &arguments.trace_out) {
@@ -216,6 +221,7 @@ fn against(
     if !is_record {
         command.args(["--seed", &plan.seed.to_string(), "--arena", how.arena.name()]);
     }
+
     let name = super::shown::path(binary).to_string();
     let output = command.output().map_err(|error| Refused(format!("{name}: {error}")))?;
     let theirs: Vec<_> =
@@ -266,6 +272,7 @@ fn show(replayed: &Replayed, story: &[String]) {
     if replayed.edited {
         eprintln!("the plan is not the one that was recorded: it is run as it stands now");
     }
+
     if let Some(bug) = &replayed.bug {
         eprintln!("the mutant {bug} is active");
     }
@@ -295,6 +302,7 @@ fn show(replayed: &Replayed, story: &[String]) {
             eprintln!("{}", Mark::OlderReleaseLeftBehind.describe());
         }
     }
+
     for mark in &replayed.stale {
         eprintln!("stale: {} was reached when this was recorded, and is no more", mark.name());
     }

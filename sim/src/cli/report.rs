@@ -47,6 +47,7 @@ pub(super) fn report(arguments: &Report) -> Result<u8, Refused> {
             shown::path(&out)
         )));
     }
+
     let (system, plan) = (program().system, &judged.plan);
     let chronicle = Chronicle::of(system, plan, how, arguments.until, true);
     let chronicle = chronicle
@@ -70,6 +71,7 @@ pub(super) fn report(arguments: &Report) -> Result<u8, Refused> {
         });
         progress.bar.finish_and_clear();
     }
+
     write(&out, &page::run::html(plan, &chronicle, &curve, branches, ends_early)?)?;
     let (events, skipped) = (chronicle.entries.len(), chronicle.skipped);
     let window = if skipped > 0 {
@@ -78,6 +80,7 @@ pub(super) fn report(arguments: &Report) -> Result<u8, Refused> {
         String::new()
     };
     eprintln!("{}: a page of {events} events{window}", shown::path(&out));
+
     if arguments.json {
         let chance = Vec::from_iter(
             curve

@@ -100,6 +100,7 @@ pub(super) fn load(arguments: &[String]) -> Result<Scenarios, Refused> {
             Err(error) => errors.push(error.to_string()),
         }
     }
+
     if arguments.is_empty() {
         sources = (program().scenarios)()?;
     }

@@ -100,6 +100,7 @@ fn untried(source: &Source) -> Result<Vec<Finding>, Refused> {
             .run_in_arenas(&|_| how.arena, &sums, read.tested(), &())
             .map_err(|(_, error)| error)?;
     }
+
     let tally = sums.take(&sweep(&[])).tallies.remove(0);
     let planned = |fault: &usize| tally.attempts[*fault].planned;
     let seen = tally
@@ -145,6 +146,7 @@ fn new(name: &str, record: Option<&std::path::Path>) -> Result<u8, Refused> {
         }
         None => (template::new_template(&stem), String::new()),
     };
+
     let mut out = OpenOptions::new()
         .write(true)
         .create_new(true)

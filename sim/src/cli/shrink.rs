@@ -92,11 +92,13 @@ pub(super) fn shrink(arguments: &Shrink) -> Result<u8, Refused> {
         )
         .into());
     }
+
     // This write also shows early that the result can be written.
     let copy = arguments.out.clone().unwrap_or_else(|| path.with_added_extension("orig"));
     if !copy.is_file() {
         write(&copy, &std::fs::read_to_string(path).unwrap_or_else(|_| failing.text.clone()))?;
     }
+
     let until_ns = wall().saturating_add(arguments.time_limit.unwrap_or(u64::MAX));
     let budget = Budget {
         events: u64::from(arguments.budget) * 1_000_000,
@@ -110,6 +112,7 @@ pub(super) fn shrink(arguments: &Shrink) -> Result<u8, Refused> {
         "{}\nbefore: {before}\nafter:  {after}\n",
         failures::describe(&judged, None, Some(failing.how), &replay)
     );
+
     if !is_complete {
         let why = if is_interrupted { "interrupted" } else { "the budget is spent" };
         eprintln!(
@@ -118,6 +121,7 @@ pub(super) fn shrink(arguments: &Shrink) -> Result<u8, Refused> {
             shrink_command(out)
         );
     }
+
     if arguments.json {
         let (file, cpu_ns) = (out.display().to_string(), process_cpu_ns());
         output::json(&serde_json::json!({
@@ -196,6 +200,7 @@ impl Failing {
             }
             .shrink()
         };
+
         let best = || shared.0.lock().unwrap_or_else(PoisonError::into_inner).clone();
         let is_over = || {
             let so_far = format!("shrinking: {}", best().size());
@@ -205,6 +210,7 @@ impl Failing {
         };
         let ended = interrupt::until(is_over, work);
         shared.1.store(true, Ordering::Relaxed);
+
         let spent = progress.bar.position();
         progress.bar.finish_and_clear();
         let best = best();
@@ -223,6 +229,7 @@ impl Failing {
                 self.record.plan.scenario, self.record.plan.seed
             ));
         }
+
         comments.extend(failures::story(&judged, how).iter().map(|line| format!("  {line}")));
         write(out, &record.to_ron_of(program().name.as_deref(), &comments))?;
         let (is_interrupted, is_complete) =

@@ -160,6 +160,7 @@ fn table(given: Vec<Row>, report: &Report) -> String {
         "marks",
         "verdict",
     ];
+
     let mut rows = vec![head.map(str::to_owned)];
     let mut counts = vec![String::new()];
     let mut all = Tally::default();
@@ -173,6 +174,7 @@ fn table(given: Vec<Row>, report: &Report) -> String {
         counts.push(below);
         add(&mut all, &sums);
     }
+
     counts.push(String::new());
     rows.push(row("all", &all, String::new(), report.verdict()));
     let mut widths = [0; 9];
@@ -181,6 +183,7 @@ fn table(given: Vec<Row>, report: &Report) -> String {
             *width = (*width).max(cell.chars().count());
         }
     }
+
     let mut out = String::new();
     for (row, counts) in rows.iter().zip(&counts) {
         let mut line = String::new();
@@ -233,6 +236,7 @@ fn arena(report: &Report) -> String {
     if program().system.has_programs() {
         return String::new();
     }
+
     let CheckersJson { ran, not_run } = report.arena.into();
     let mut out = format!("{} checkers ran", ran.len());
     if !not_run.is_empty() {
@@ -240,6 +244,7 @@ fn arena(report: &Report) -> String {
         out += &format!("; the {} checker needs --arena {}", not_run.join(", "), ArenaKind::Madsim);
     }
     out.push('\n');
+
     if report.arena != ArenaKind::World {
         let Traffic { connections, frames, bytes, reconnects } = traffic(report);
         out += &format!(
@@ -276,6 +281,7 @@ fn limits(results: &Results<'_>) -> String {
                 what.join(", ")
             );
         }
+
         if let Some(runs) = tally.marks.get(&Mark::OlderReleaseLeftBehind).filter(|runs| **runs > 0)
         {
             out += &format!(
@@ -284,6 +290,7 @@ fn limits(results: &Results<'_>) -> String {
                 Mark::OlderReleaseLeftBehind.describe()
             );
         }
+
         let not_judged = results.not_judged(at);
         if !not_judged.is_empty() {
             out += &format!("{} not judged: {}\n", shown::name(&named.name), not_judged.join(", "));
@@ -416,6 +423,7 @@ mod tests {
             Vec::from_iter((0..30).map(|n| Named { name: name(n), ..scenarios[0].clone() }));
         let mut found = Report { tallies: vec![found.tallies[0].clone(); 30], ..found };
         found.tallies[1].verdict = Some(Verdict::Vacuous);
+
         let short = whole(&results(&scenarios, &found), false);
         let lines = Vec::from_iter(short.lines());
         assert_eq!(lines.len(), 8, "{short}");
@@ -446,6 +454,7 @@ mod tests {
         );
         assert!(said.contains("two asked for what madsim cannot do: link 1, loss 3\n"), "{said}");
         assert!(said.contains("one not judged: link\n"), "{said}");
+
         let json =
             serde_json::to_value(RunJson::new(&results(&scenarios, &found), Vec::new(), false))
                 .expect("JSON");

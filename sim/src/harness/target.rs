@@ -168,6 +168,7 @@ fn run_apart(name: &str, arguments: &[String]) {
              {results}{notes}"
         );
     };
+
     assert!(
         output.status.success(),
         "the storm of {name} has failed ({})\n{notes}{results}",

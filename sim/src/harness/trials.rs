@@ -229,6 +229,7 @@ fn sweep(
         how: How::default(),
         stop: &listener.stop,
     };
+
     sweep
         .run_and_search(&sums, read.tested(), &listener)
         .map_err(|(name, error)| format!("{name}: {error}"))?;
@@ -362,6 +363,7 @@ fn regression(path: &Path, events: u64, shrink: u32) -> Result<Completion, Faile
         );
         return Ok(Completion::ignored());
     }
+
     let record = program().record(path)?;
     let is_open = matches!(record.status, Status::Open(_));
     let judged = replay::replay_on(program().system, &record)?.judged;
@@ -378,6 +380,7 @@ fn regression(path: &Path, events: u64, shrink: u32) -> Result<Completion, Faile
         )
         .into());
     }
+
     let Retried { tries, failed, .. } = retry(program().system, &record, &judged, events)?;
     let tried = format!(
         "its trace has changed, so its plan was tried with {}",

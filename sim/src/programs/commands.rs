@@ -94,6 +94,7 @@ impl Template {
                 suggest(found, known())
             )));
         }
+
         if let Some(found) = arguments
             .iter()
             .find(|word| ["|", "&", "&&", ";", "<", ">", ">>", "2>&1"].contains(&word.as_str()))
@@ -102,6 +103,7 @@ impl Template {
                 "found `{found}`, expected one program with its arguments, because no shell runs it"
             )));
         }
+
         let variables = arguments
             .iter()
             .take_while(|word| word.split_once('=').is_some_and(|(name, _)| !name.contains('/')))
@@ -110,6 +112,7 @@ impl Template {
         let path =
             executable(arguments.first().map_or("", String::as_str)).map_err(|why| refuse(&why))?;
         let real = path.canonicalize().unwrap_or_else(|_| path.clone());
+
         // An interpreter in `bin` has its libraries beside that folder, and finds them by its own
         // path.
         let prefixes = [&path, &real]
@@ -121,6 +124,7 @@ impl Template {
                 .flatten()
                 .flat_map(|prefix| ["bin", "lib", "pyvenv.cfg"].map(|it| text(&prefix.join(it)))),
         );
+
         for folder in &options.share {
             shared.push(text(
                 &std::fs::metadata(folder)
@@ -128,6 +132,7 @@ impl Template {
                     .map_err(|error| format!("--share {folder}: {error}"))?,
             ));
         }
+
         arguments[0] = text(&path);
         let command = Command { path: text(&path), arguments, environment, shared };
         squall_linux::probe(&command).map_err(|why| format!("`{line}` {why}"))?;
@@ -171,6 +176,7 @@ fn executable(name: &str) -> Result<PathBuf, String> {
             " in PATH",
         ),
     };
+
     let found = found.and_then(|path| std::path::absolute(path).ok());
     let path = found.ok_or_else(|| {
         format!(
@@ -202,6 +208,7 @@ pub(super) fn first_disk(options: &Options) -> Result<Disk, String> {
         copy(Path::new(from), &place, &mut files)
             .map_err(|error| format!("--file {from}: {error}"))?;
     }
+
     files.sort();
     files.dedup();
     let file_system = match options.file_system.as_str() {
@@ -222,6 +229,7 @@ fn copy(from: &Path, to: &Path, files: &mut Vec<(String, Bytes)>) -> std::io::Re
             "found too much, expected at most 256 MiB or 4,000 files; --share copies nothing",
         ));
     }
+
     if about.is_dir() {
         files.push((text(&to.join("")), Bytes::new()));
         for entry in std::fs::read_dir(from)? {

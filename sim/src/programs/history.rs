@@ -171,6 +171,7 @@ impl History {
                 ));
             }
         }
+
         // Lines of one instant keep their order.
         self.last_ns = at_ns.max(self.last_ns + 1);
         event.remove("index");
@@ -213,6 +214,7 @@ impl History {
                 rest.trim_start_matches(|sign: char| sign.is_ascii_digit())
             ))
         };
+
         Vec::from_iter(
             text.split(" of client ")
                 .map(|part| client_of(part).unwrap_or_else(|| part.to_owned())),
@@ -259,6 +261,7 @@ impl History {
             .iter()
             .filter(|it| it.is_ok)
             .map(|it| it.called.at_ns == it.called.ends_ns);
+
         if !options.client.is_empty()
             && instant.clone().count() >= 20
             && instant.clone().filter(|it| *it).count() * 10 > instant.count() * 9
@@ -269,6 +272,7 @@ impl History {
                     .to_owned(),
             );
         }
+
         let limits = Limits {
             configurations: crate::run::Options::default().search_max,
             ..Limits::default()
@@ -308,6 +312,7 @@ impl History {
                 };
             },
         );
+
         read.map(|()| wrong).map_err(|error| match error {
             ReadError::Model(error) => error.to_string(),
             ReadError::Format(error) => {

@@ -373,6 +373,7 @@ impl Observer<Machine> for Judge {
         {
             message.client().into_iter().for_each(|client| self.clients.received(client, at_ns));
         }
+
         match event {
             WorldEvent::Observed { node: NodeId(node), observation } => match observation {
                 Report::Line(process, line) => self.printed((node, *process), line, at_ns, number),

@@ -64,6 +64,7 @@ pub(crate) fn scenarios() -> Vec<Source> {
         ("disks", include_str!("scenarios/disks.ron")),
         ("mixed", include_str!("scenarios/mixed.ron")),
     ];
+
     files
         .map(|(name, text)| Source {
             name: format!("{FOLDER}{name}"),

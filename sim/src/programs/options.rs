@@ -118,6 +118,7 @@ impl Options {
                 _ => others.push(word.clone()),
             }
         }
+
         if !has_record && ours.iter().all(|word| word != "--node") {
             return Vec::new();
         }

@@ -137,6 +137,7 @@ impl System for Programs {
                 ignored.push(fault.what.kind());
             }
         }
+
         let (leader_text, stormy_ns) = (options.leader_text.clone(), plan.safety.0);
         let config = Config {
             nodes: plan.nodes,
@@ -145,6 +146,7 @@ impl System for Programs {
             leader_text,
             ..Config::default()
         };
+
         let mut nodes = Vec::from_iter(
             (1..=plan.nodes).map(|node| (NodeId(node), Config { node, ..config.clone() })),
         );
@@ -247,6 +249,7 @@ impl Operator {
                 .find(|clock| clock.node() == Some(node.0))
                 .map_or(0, |clock| clock.offset.0.cast_signed())
         });
+
         let seat = Seat {
             id: node.0,
             nodes: plan.nodes,
@@ -345,6 +348,7 @@ impl Operator {
                 ),
             ));
         }
+
         let (number, (_, command)) = (1..=self.clients)
             .zip(commands.iter().enumerate())
             .find(|(_, (at, _))| !judge.clients.has_worked(*at, commands.len()))?;
@@ -451,6 +455,7 @@ impl Hooks<Programs> for Operator {
             .saturating_mul(cx.plan.engine.election_timeout.high.0)
             .max(SETTLE_NS_MIN);
         cx.judge.clients.look(cx.now_ns());
+
         let (missing, waited_ns) = (self.missing(cx.judge), cx.now_ns() - self.healed_ns);
         self.served_ns = self.served_ns.or(Some(cx.now_ns())).filter(|_| missing.is_none());
         // A client without a timeout waits for ever for a machine that has lost power. That is no
@@ -462,6 +467,7 @@ impl Hooks<Programs> for Operator {
         {
             (1..=self.clients).for_each(|number| self.start_client(cx, number));
         }
+
         let violation = |what| {
             no_progress(
                 cx.judge,
@@ -469,6 +475,7 @@ impl Hooks<Programs> for Operator {
                 cx.judge.last_failure.as_ref(),
             )
         };
+
         Standing {
             verdict: missing.map(violation).map_or(Ok(()), Err),
             unmet: None,

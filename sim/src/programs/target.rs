@@ -47,6 +47,7 @@ pub(crate) fn system(options: Options) -> Result<Box<dyn AnySystem>, String> {
         }
         (each, _) => Some(each.len() as u64),
     };
+
     Vocabulary { kinds: &[], marks: &[], events: &[], has_programs: true }.install();
     Ok(Box::new(Target {
         spec: Arc::new(Spec { disk: first_disk(&options)?, options, servers, clients }),
@@ -100,6 +101,7 @@ impl AnySystem for Target {
                 }
             }
         }
+
         let rest =
             blanked(whole, &Vec::from_iter(taken.into_iter().map(|part| text.with_comma(part))));
         Ok((if is_bundled { rest.replace("outside_atlas: true,", "") } else { rest }, extras))
@@ -113,6 +115,7 @@ impl AnySystem for Target {
         if let Some((count, first)) = clients.zip(plan.clients.first().cloned()) {
             plan.clients = (1..=count).map(|id| Client { id, ..first.clone() }).collect();
         }
+
         if let Some(nodes) = self.nodes {
             (nodes + 1..=plan.nodes)
                 .rev()
@@ -224,6 +227,7 @@ impl AnySystem for Target {
             }
             Ok::<_, String>((run, taken))
         };
+
         let (run, steps) = run_until(u64::MAX)?;
         if run.arena().events() < event {
             return Err(format!(
@@ -231,6 +235,7 @@ impl AnySystem for Target {
                 run.arena().events()
             ));
         }
+
         drop(run);
         let (run, _) = run_until(steps.saturating_sub(1))?;
         let mut stopped = Vec::new();

@@ -272,6 +272,7 @@ mod tests {
                 "does not catch TypeError: why",
             ),
         ];
+
         for (text, code, words) in cases {
             assert_eq!(
                 read(text, code).map(|error| error.words()).unwrap_or_default(),
@@ -297,12 +298,14 @@ mod tests {
             .map(of_rust),
             [false, true, true]
         );
+
         let of_go = |message| read(&format!("panic: {message}"), 2).unwrap().is_assertion();
         assert_eq!(
             ["read tcp: i/o timeout", "nats: timeout", "broken: lease timeout is negative"]
                 .map(of_go),
             [false, false, true]
         );
+
         let of_python = |message| read(&format!("{TRACEBACK}{message}"), 1).unwrap().is_assertion();
         assert_eq!(
             ["ConnectionResetError", "ValueError: Assertion", "AssertionError: timeout"]

@@ -54,6 +54,7 @@ pub fn load(argument: &str) -> Result<Vec<Source>, ScenarioError> {
     if path.exists() {
         return Ok(vec![file(path, stem(path))?]);
     }
+
     let file = format!("{argument}.ron");
     let hint = match Path::new(&file).is_file() {
         true => format!("; did you mean \"{file}\"?"),
@@ -105,6 +106,7 @@ fn walk(
             "a readable folder",
         )
     };
+
     if depth > DEPTH_MAX {
         return Err(ScenarioError::of_file(
             &*shown,
@@ -112,6 +114,7 @@ fn walk(
             format!("at most {DEPTH_MAX} levels"),
         ));
     }
+
     for entry in std::fs::read_dir(folder).map_err(unreadable)? {
         let path = entry.map_err(unreadable)?.path();
         let name = format!("{prefix}{}", stem(&path));

@@ -120,6 +120,7 @@ impl ShortRecord {
             tape,
             ..
         } = self;
+
         let plan = self.plan.into_plan().map_err(|invalid| invalid.within("plan"))?;
         let is_as_recorded =
             self.plan_hash == hex(written::by_blocks(plan.to_short_ron().as_bytes()));
@@ -250,12 +251,14 @@ impl Record {
         if !matches!(format, Some(1..=FORMAT)) {
             check_format(file, text, FORMAT, "this record")?;
         }
+
         let mut record: Self = match format {
             Some(1) => parse_own(file, rest, "a seed record")?,
             _ => parse_own::<ShortRecord>(file, rest, "a seed record")?
                 .into_record()
                 .map_err(locate)?,
         };
+
         if named.as_deref() != system {
             let say = |system: Option<&str>| {
                 system.map_or("Squall's key-value store".to_owned(), |name| {
@@ -267,6 +270,7 @@ impl Record {
                 format!("one of {}; only the program that wrote it can run it", say(system));
             return Err(ScenarioError::of_file(file, found, expected));
         }
+
         record.validate(system.is_some()).map_err(locate)?;
         let recorded = u64::from_str_radix(&record.plan_hash, 16).unwrap_or_default();
         if record.format == 1
@@ -294,11 +298,13 @@ impl Record {
                 "the name of a property (the guide lists them)",
             );
         }
+
         for (name, value) in [("trace_hash", &self.trace_hash), ("plan_hash", &self.plan_hash)] {
             if u64::from_str_radix(value, 16).is_err() || value.len() != 16 {
                 return invalid(name, value, "16 hexadecimal digits");
             }
         }
+
         let mut plan = Cow::Borrowed(&self.plan);
         if has_own_commands {
             // The length of such a command's text says nothing about the length of its entry.
@@ -335,6 +341,7 @@ impl Record {
         field(&mut out, "message", &self.message);
         field(&mut out, "trace_hash", &self.trace_hash);
         field(&mut out, "fingerprint", &self.fingerprint);
+
         let plan = if self.format == 1 { self.plan.to_ron() } else { self.plan.to_short_ron() };
         let plan_hash = if self.is_edited() {
             self.plan_hash.clone()
@@ -346,6 +353,7 @@ impl Record {
             field(&mut out, "marks", &self.marks);
         }
         unless_default(&mut out, "tape_dropped", &self.tape_dropped);
+
         let _ = writeln!(out, "    plan: {},", plan.trim_end().replace('\n', "\n    "));
         list(&mut out, "tape", &self.tape);
         out.push_str(")\n");

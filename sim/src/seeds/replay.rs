@@ -94,6 +94,7 @@ pub fn guard(record: &Record, events: u64, out: &Path) -> Result<u64, String> {
     if has_marks {
         replayed.stale.clear();
     }
+
     match failed.and_then(|ran| Record::of(&ran.judged, None)) {
         None => compare(record, &replayed).map(|()| tries),
         Some(_) if must_fail(record) => Ok(tries),
@@ -134,6 +135,7 @@ fn compare(record: &Record, replayed: &Replayed) -> Result<(), String> {
             record.status
         ));
     }
+
     if wanted.is_none() {
         return Err(format!(
             "is new ({}): look at it, then set its status to Open(\"why\") or Fixed",
@@ -147,6 +149,7 @@ fn compare(record: &Record, replayed: &Replayed) -> Result<(), String> {
                 .to_owned(),
         );
     }
+
     if !replayed.stale.is_empty() && record.bug.is_none() {
         let names: Vec<_> = replayed.stale.iter().map(|mark| mark.name()).collect();
         return Err(format!("is stale: it no longer reaches {}", names.join(", ")));

@@ -44,12 +44,14 @@ pub(crate) fn retry(
     let has_changed =
         replay.outcome.as_ref().is_some_and(|outcome| hex(outcome.hash) != record.trace_hash);
     let how = How { twice: record.property == Property::Nondeterminism.name(), ..how_of(record) };
+
     // A bug that is back may show in another way. But a known failure must stay the same, and a
     // promise may depend on its seed.
     let takes_any = !must_fail(record) && !has_promise(&record.plan);
     let counts = |property: Property| {
         property.name() == record.property || takes_any && property != Property::GaveUp
     };
+
     // An event of a program costs far more.
     let events = if system.has_programs() { events / 5 } else { events };
     let (mut retried, mut spent) = (Retried::default(), 0);
@@ -61,6 +63,7 @@ pub(crate) fn retry(
     let seeks_marks = |so_far: &Retried| {
         events > 0 && so_far.tries < TRIES_FOR_MARKS && !so_far.has_marks && !has_marks(replay)
     };
+
     while has_changed
         && replay.failure.is_none()
         && (spent < events || seeks_marks(&retried))

@@ -28,6 +28,7 @@ pub(super) fn targets(best: &FailingRun) -> Vec<Edit> {
             *cut = Cut::Groups(vec![side, rest]);
         }
     });
+
     for node in 1..=nodes {
         for place in 0..3 {
             edits.extend(each_struck(best, move |fault, _| {
@@ -39,6 +40,7 @@ pub(super) fn targets(best: &FailingRun) -> Vec<Edit> {
             }));
         }
     }
+
     // Later targets go first, because their draws follow those of earlier ones.
     for (place, node) in (0..3).rev().flat_map(|place| (1..=nodes).map(move |node| (place, node))) {
         edits.extend(each_struck(best, move |fault, _| {
@@ -62,10 +64,12 @@ fn messages(old: &Plan, chronicle: &Chronicle) -> Option<Plan> {
         }
         what => !matches!(what, What::Messages { .. }),
     });
+
     if plan == *old {
         return None;
     }
     plan.faults.retain(|fault| !matches!(fault.what, What::Message { .. }));
+
     let mut sent: BTreeMap<_, Vec<u64>> = BTreeMap::new();
     for entry in &chronicle.entries {
         let Kind::Sent { to, kind, fate } = entry.kind else { continue };
@@ -76,6 +80,7 @@ fn messages(old: &Plan, chronicle: &Chronicle) -> Option<Plan> {
         let at_ns =
             earlier.iter().rev().nth(skip).map_or(0, |before_ns| before_ns.midpoint(entry.at_ns));
         earlier.push(entry.at_ns);
+
         let after = |ns| Range::fixed(Nanos(ns));
         let late = fate.reordered.then(|| Mishap::Late(after(fate.delay_ns)));
         for fate in [

@@ -21,6 +21,7 @@ pub(super) fn all(best: &FailingRun) -> Vec<Edit> {
         }));
         edits.push(edit(|plan| thin(plan, 2)));
     }
+
     edits.extend(removals::faults(best, best.plan.faults.len().div_ceil(2).max(1)));
     edits.extend(times::cuts(best, times::busy_ns(best) / 2));
     edits.push(removals::three_nodes());

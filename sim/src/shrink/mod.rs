@@ -144,6 +144,7 @@ impl Search<'_> {
                 break;
             }
         }
+
         self.fail_sooner(4 * tries);
         self.pass(1, removals::unused);
         self.pass(4 * tries, removals::nodes);
@@ -198,6 +199,7 @@ impl Search<'_> {
             else {
                 continue;
             };
+
             // The plan first gains hundreds of faults. Nobody gets it in that state, because the
             // search may be stopped at any time.
             let mut trial = Search { best: self.best.clone(), found: &|_| (), ..*self };
@@ -210,6 +212,7 @@ impl Search<'_> {
                 trial.pass(8, simpler::conditions);
                 trial.remove(8);
             }
+
             (self.budget, self.runs) = (trial.budget, trial.runs);
             if fails && trial.best.plan.faults.len() <= self.best.plan.faults.len() + EXPLICIT_MAX {
                 self.keep(trial.best);

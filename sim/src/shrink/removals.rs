@@ -64,6 +64,7 @@ pub(crate) fn remove_node(plan: &mut Plan, gone: u64) {
             renumber(node);
         }
     };
+
     plan.priorities = plan
         .priorities
         .iter()
@@ -71,12 +72,14 @@ pub(crate) fn remove_node(plan: &mut Plan, gone: u64) {
         .filter(|(_, node)| *node != gone)
         .map(|(priority, _)| *priority)
         .collect();
+
     plan.clocks.retain(|clock| clock.node() != Some(gone));
     for clock in &mut plan.clocks {
         if let Whose::Node(node) = &mut clock.who {
             renumber(node);
         }
     }
+
     for fault in &mut plan.faults {
         fault.what.replace_targets(retarget);
         if let When::On { who, .. } | When::DiskOp { who, .. } = &mut fault.when {

@@ -111,10 +111,12 @@ impl Search<'_> {
         if plan == *self.best.plan {
             return None;
         }
+
         let mut stream = Entropy::new(self.runs).stream(Owner::Plan, number);
         if attempt > 0 && attempt % 4 != 2 {
             plan.seed = stream.below(1_000_000);
         }
+
         if attempt % 4 >= 2 {
             times::jitter(&mut plan, &mut stream);
         }
@@ -123,6 +125,7 @@ impl Search<'_> {
             .iter_mut()
             .filter(|fault| deploys(fault))
             .for_each(|fault| fault.when = When::At(Nanos(0)));
+
         // A user's commands are longer as text than in the log, so a plan may be invalid only for
         // their length.
         let is_valid = plan.validate().is_ok()
@@ -164,6 +167,7 @@ impl Search<'_> {
                     run(how, Default::default()).is_some_and(|probe| probe.failure.is_none())
                 })
             });
+
         (
             cost + (system_calls() - calls_before) * EVENTS_PER_SYSTEM_CALL,
             probe.map(|probe| FailingRun { plan, probe }),

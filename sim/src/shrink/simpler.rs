@@ -40,14 +40,17 @@ pub(super) fn conditions(FailingRun { plan, .. }: &FailingRun) -> Vec<Edit> {
                 .for_each(|it| it.what = What::deploy())
         }),
     ];
+
     let engine = EngineChanges::between(&plan.engine, &calm).each().into_iter();
     edits.extend(
         engine.map(|change| edit(move |plan| plan.engine = change.applied_to(plan.engine))),
     );
+
     let network = NetworkChanges::between(&plan.network, &CALM_NETWORK).each().into_iter();
     edits.extend(
         network.map(|change| edit(move |plan| plan.network = change.applied_to(plan.network))),
     );
+
     let disk = DiskChanges::between(&plan.disk, &CALM_DISK).each().into_iter();
     edits.extend(disk.map(|change| edit(move |plan| plan.disk = change.applied_to(plan.disk))));
     edits.extend((0..plan.clocks.len()).map(|at| edit(move |plan| _ = plan.clocks.remove(at))));
@@ -125,6 +128,7 @@ pub(super) fn clients(best: &FailingRun) -> Vec<Edit> {
             }
         }),
     ];
+
     let timed = |client: &Client| dues(client).into_iter().zip(client.operations.clone());
     edits.extend((1..best.plan.clients.len()).map(|at| {
         edit(move |plan| {

@@ -90,6 +90,7 @@ pub(super) fn cuts(best: &FailingRun, length_ns: u64) -> Vec<Edit> {
     if length_ns < 20 * MS || best.plan.safety.0 < length_ns + PHASE_MIN_NS {
         return edits;
     }
+
     let drops = best.size().operations > 30;
     for from_ns in
         (0..).map(|n| n * length_ns / 2).take_while(|from_ns| from_ns + length_ns <= busy_ns(best))
@@ -154,6 +155,7 @@ pub(super) fn near_triggers(best: &FailingRun) -> Vec<Edit> {
             }
         });
     });
+
     [aimed, near]
         .into_iter()
         .map(|edits| edit(move |plan| edits.iter().for_each(|edit| edit(plan))))

@@ -17,11 +17,13 @@ fn a_change_names_several_nodes_or_all_the_others() {
         (when: At("3s"), what: Change(voter: All, learner: [Node(1), Node(2)]))]"#;
     let said = squall("several-nodes", fields, &["replay"], &["--seed", "1", "--trace"]);
     assert_eq!(said.code, 0, "{}", said.err);
+
     let orders: Vec<&str> =
         said.out.lines().filter(|line| line.contains("change the members")).collect();
     for wanted in ["n4 leaves, n5 leaves", "n1 votes, n2 votes, n3 votes, n4 votes, n5 votes"] {
         assert!(orders.iter().any(|order| order.contains(wanted)), "{wanted}: {orders:#?}");
     }
+
     let said = squall("several-nodes", fields, &["run"], &["--seed", "1", "--strict", "--json"]);
     assert_eq!(
         (said.code, &said.json()["results"][0]["faults"]["change"]),
@@ -96,6 +98,7 @@ fn refused_orders_have_no_effect_unless_the_refusal_is_the_point() {
             (15, vec![Some("refused"); 4], &serde_json::json!({})),
             "{said:?}"
         );
+
         let said = squall(
             "refused-orders",
             &format!(r#"{fields}, sometimes: ["order_refused"]"#),
@@ -136,6 +139,7 @@ fn a_node_that_went_back_before_snapshots_is_named_and_the_world_says_what_it_ig
         let said = squall("left-behind", fields, &[command], &["--seed", "1"]);
         assert!(said.code == 0 && said.err.contains("world cannot do: older_again"), "{said:?}");
     }
+
     assert!(
         squall("left-behind", fields, &["scenario", "lint"], &[])
             .out
@@ -163,6 +167,7 @@ fn an_excluded_mark_is_reported_with_its_moment() {
             said.code == 11 && (mark != "leader_killed" || at.starts_with("2.000s")),
             "{said:?}"
         );
+
         let (at, last) = (
             at.lines().next().unwrap(),
             last.split_whitespace().find(|word| word.ends_with('s')).unwrap(),

@@ -66,6 +66,7 @@ fn a_bad_scenario_is_refused_with_its_place() {
             ":6:17: found `\"sunshine\"`, expected the name of a mark",
         ),
     ];
+
     for (name, text, message) in cases {
         let file = format!("{name}.ron");
         folder.write(&file, text);
@@ -82,6 +83,7 @@ fn a_bad_scenario_is_refused_with_its_place() {
                 "{arguments:?}: {line}"
             );
         }
+
         let lint = folder.squall(&["scenario", "lint", &file]);
         assert!(
             lint.code == 2
@@ -104,6 +106,7 @@ fn what_is_no_text_is_refused_with_the_bytes_offset() {
         let said = folder.squall(arguments);
         assert_eq!((said.code, said.only_line()), (2, message), "{arguments:?}");
     }
+
     folder.write("trace", b"1\n\xff");
     let said = folder.squall(&["diff", "trace", "trace"]);
     assert_eq!(
@@ -147,6 +150,7 @@ fn an_unknown_name_is_refused_with_the_nearest_one() {
         );
         assert_eq!((said.code, said.out.as_str()), (2, ""), "{arguments:?}");
     }
+
     folder.write("mine.ron", brief(""));
     assert!(folder.squall(&["run", "mine"]).only_line().ends_with("did you mean \"mine.ron\"?"));
     for (what, found) in [("calm", "no such file"), ("calm@x", "seed \"x\"")] {
@@ -195,11 +199,13 @@ fn wrong_usage_is_refused_with_what_would_be_right() {
         (&["replay", "calm", "--until", "later"], "expected a time with a unit, such as 1.5s"),
         (&["sail"], "unrecognized subcommand 'sail'"),
     ];
+
     for (arguments, message) in cases {
         let said = folder.squall(arguments);
         assert_eq!((said.code, said.out.as_str()), (2, ""), "{arguments:?}: {said:?}");
         assert!(said.err.contains(message), "{arguments:?}: {said:?}");
     }
+
     assert_eq!(folder.squall(&[]).code, 2);
     let help = folder.squall(&["--help"]);
     assert!(help.code == 0 && help.out.contains("replay") && help.err.is_empty());

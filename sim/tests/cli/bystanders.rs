@@ -42,10 +42,12 @@ fn lint_advises_and_refuses() {
         (fine.code, fine.out.as_str()),
         (0, "sim/scenarios/calm.ron: fine\nsim/scenarios/swarm.ron: fine\n")
     );
+
     folder.write(
         "weak.ron",
         brief("    sometimes: [\"read_confirmed_by_round\"],\n").replace("count: 4", "count: 1"),
     );
+
     let weak = folder.squall(&["scenario", "lint", "weak.ron"]);
     assert!(
         weak.code == 0
@@ -53,6 +55,7 @@ fn lint_advises_and_refuses() {
             && weak.out.contains(": warning: found "),
         "{weak:?}"
     );
+
     folder.write("mute.ron", "Scenario(nodes: 3, safety: \"5s\", clients: [Kv()])");
     let mute = folder.squall(&["scenario", "lint", "mute.ron"]);
     assert!(

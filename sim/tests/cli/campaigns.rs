@@ -26,12 +26,14 @@ fn a_fault_that_never_takes_effect_is_told_and_vacuous_if_that_is_asked_for() {
             && said.err.contains("Cut(Isolate(Leader))"),
         "{said:?}"
     );
+
     let strict = folder.squall(&["run", "never.ron", "--seeds", "3", "--json", "--strict"]);
     assert_eq!(
         (strict.code, strict.json()["results"][0]["verdict"].as_str()),
         (15, Some("vacuous")),
         "{strict:?}"
     );
+
     let lint = folder.squall(&["scenario", "lint", "never.ron"]);
     let about = |line: u32| {
         lint.out.lines().any(|said| {
@@ -54,6 +56,7 @@ fn other_reasons_are_told_apart() {
         (0, &"switched_off".into()),
         "{said:?}"
     );
+
     let lossy =
         "    faults: [(when: At(\"300ms\"), what: Link(from: All, to: All, loss_ppm: 9))],\n";
     folder.write("lossy.ron", brief(lossy));
@@ -67,6 +70,7 @@ fn other_reasons_are_told_apart() {
         "--arena",
         "madsim",
     ]);
+
     assert_eq!(
         (said.code, &said.json()["results"][0]["untried"][0]["why"]),
         (0, &"inexpressible".into()),
@@ -81,6 +85,7 @@ fn marks_are_counted_and_failures_come_last() {
         "stalls.ron",
         brief("    sometimes: [\"read_confirmed_by_round\", \"busy\"],\n    expect: Stalls,\n"),
     );
+
     let said = folder.squall(&["run", "stalls.ron", "--seed", "3", "--out", "records"]);
     let lines: Vec<_> = said.err.lines().collect();
     let marks = lines.iter().find(|line| line.starts_with("  read_confirmed_by_round ")).unwrap();
@@ -88,6 +93,7 @@ fn marks_are_counted_and_failures_come_last() {
         marks.ends_with(", busy 0") && !marks.starts_with("  read_confirmed_by_round 0"),
         "{said:?}"
     );
+
     let commands = &lines[lines.len() - 2..];
     assert!(
         commands.iter().all(|line| line.contains(": squall replay records/stalls-")),
@@ -107,6 +113,7 @@ fn a_campaign_stops_at_the_first_failure_or_when_the_time_is_over() {
         (11, &"first_failure".into(), &1.into()),
         "{said:?}"
     );
+
     folder.write("fine.ron", brief(""));
     let said = folder.squall(&[&["run", "fine.ron", "--time-limit", "4s"], &endless[..]].concat());
     let json = said.json();
@@ -129,6 +136,7 @@ fn a_command_to_paste_names_the_file_that_was_run() {
         "--json",
         "--out=-records here",
     ]);
+
     let failures = said.json()["failures"].clone();
     for failure in failures.as_array().unwrap() {
         let replay =

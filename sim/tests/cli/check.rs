@@ -36,6 +36,7 @@ fn the_exit_code_is_the_worst_verdict() {
     folder.write("good.edn", register("1"));
     folder.write("bad.edn", register("3"));
     folder.write("cut.edn", &register("1")[..150]);
+
     let check = |arguments: &[&str]| {
         folder.squall(&[&["check", "--model", "register"], arguments].concat())
     };
@@ -46,6 +47,7 @@ fn the_exit_code_is_the_worst_verdict() {
     assert_eq!(check(&["searched.edn", "--time-limit", "60s", "--memory-limit", "64"]).code, 0);
     assert_eq!(check(&["searched.edn", "--time-limit", "soon"]).code, 2);
     assert_eq!(check(&["good.edn", "bad.edn", "good.edn"]).code, 10);
+
     let said = check(&["good.edn", "cut.edn", "none.edn", "bad.edn"]);
     assert_eq!(said.code, 2, "{said:?}");
     for line in [
@@ -86,11 +88,13 @@ fn the_line_of_json_has_all_files() {
     folder.write("searched.edn", searched());
     folder.write("good.edn", register("1"));
     folder.write("bad.edn", register("3"));
+
     let said =
         folder.squall(&["check", "good.edn", "bad.edn", "--model", "cas-register", "--json"]);
     assert_eq!((said.code, said.out.lines().count()), (10, 1), "{said:?}");
     let mut json = said.json();
     assert_eq!((&json["verdict"], json["files"].as_array().unwrap().len()), (&json!("illegal"), 2));
+
     let good = json["files"][0].as_object_mut().unwrap();
     assert!(good.remove("wall_ns").unwrap().is_u64());
     let expected = json!({
@@ -99,6 +103,7 @@ fn the_line_of_json_has_all_files() {
         "orders": [{ "key": "\"\"", "operations": [0, 1], "lines": [1, 4] }],
     });
     assert_eq!(json["files"][0], expected);
+
     let illegal = &json["files"][1]["illegal"];
     assert_eq!(
         (&illegal["operation"], &illegal["line"], &illegal["prefix"]),
@@ -111,6 +116,7 @@ fn the_line_of_json_has_all_files() {
             .contains("no place for operation 1 of client 1 in line 4 ("),
         "{illegal}"
     );
+
     assert_eq!(illegal["lines"], json!({ "0": 1, "1": 4 }));
     let said = folder.squall(&[
         "check",
@@ -121,6 +127,7 @@ fn the_line_of_json_has_all_files() {
         "0",
         "--json",
     ]);
+
     assert_eq!(
         (&said.json()["verdict"], said.json()["files"][0]["limit"].is_string()),
         (&json!("unknown"), true)
@@ -135,6 +142,7 @@ fn json_explains_and_html_draws() {
     let said =
         folder.squall(&["check", "bad.edn", "--model", "register", "--json", "--html", "bad.html"]);
     assert_eq!(said.code, 10, "{said:?}");
+
     let illegal = &said.json()["files"][0]["illegal"];
     assert_eq!(illegal["core"], json!({ "operations": [1], "is_minimal": true }));
     assert_eq!((&illegal["order"], &illegal["pending"]), (&json!([0]), &json!([])));
@@ -149,6 +157,7 @@ fn json_explains_and_html_draws() {
         (&illegal["operations"][0]["line"], &illegal["operations"][0]["call"]),
         (&json!(4), &json!("read -> \"3\""))
     );
+
     let page = folder.read("bad.html");
     assert!(
         page.starts_with("<!DOCTYPE html>") && page.contains("<title>bad.edn: illegal</title>")
@@ -158,6 +167,7 @@ fn json_explains_and_html_draws() {
         0
     );
     assert!(folder.read("good.html").contains("\"orders\":{\"0\":[0,1]}"));
+
     let said = folder.squall(&[
         "check",
         "good.edn",
@@ -167,12 +177,14 @@ fn json_explains_and_html_draws() {
         "--html",
         "both.html",
     ]);
+
     assert!(
         said.code == 2
             && said.only_line()
                 == "--html: found 2 files, expected one, because a page is about one",
         "{said:?}"
     );
+
     let said = folder.squall(&[
         "check",
         "good.edn",
@@ -197,6 +209,7 @@ fn the_model_must_be_known_and_the_format_is_guessed() {
         "log",
         "INFO  jepsen.util - 0\t:invoke\t:read\tnil\nINFO  jepsen.util - 0\t:ok\t:read\t7\n",
     );
+
     let said = folder.squall(&["check", "good.edn"]);
     let names = "register, cas-register, kv, append-list, set, counter, queue, unordered-queue, \
                  lock, owned-lock, reentrant-lock";
@@ -212,6 +225,7 @@ fn the_model_must_be_known_and_the_format_is_guessed() {
         0
     );
     assert_eq!(folder.squall(&["check", "own.jsonl", "--initial", "7"]).code, 2);
+
     let said = folder.squall(&["check", "log", "--model", "register", "--format", "edn"]);
     assert!(said.code == 2 && said.err.contains("(the file looks like jepsen-log)"), "{said:?}");
     let said = folder.squall(&["check", "log", "--model", "stack"]);
@@ -233,10 +247,12 @@ fn options_say_how_files_are_read() {
         10,
         "there was nothing, as expected"
     );
+
     let said = check(&["history.txt", "--read-memory", "0"]);
     let expected = "history.txt:1:1: found a file of 1 MiB, expected at most 0 MiB, unless more is \
                     allowed (--read-memory)";
     assert!(said.code == 2 && said.only_line() == expected, "{said:?}");
+
     // This recorder wrote both events of an operation when it returned.
     let pairs = r#"[{"process":1,"type":"invoke","f":"read","time":12}, {"process":1,"type":"ok","f":"read","value":1,"time":13},
         {"process":0,"type":"invoke","f":"write","value":1,"time":10}, {"process":0,"type":"ok","f":"write","time":14}]"#;
@@ -258,6 +274,7 @@ fn runs_are_judged_one_by_one() {
              INFO jepsen.util - 0\t:ok\t:read\t{read}\n"
         )
     };
+
     folder.write("log", run("nil") + &run("3"));
     let said = folder.squall(&["check", "log", "--model", "register", "--json"]);
     let runs: Vec<_> = said.json()["files"]
@@ -274,6 +291,7 @@ fn runs_are_judged_one_by_one() {
         said.err.contains("log, run 2") && said.err.contains("\nlog:5:1: not linearizable\n"),
         "{said:?}"
     );
+
     let said = folder.squall(&["check", "log", "--model", "register", "--html", "page.html"]);
     assert!(
         said.code == 2
@@ -295,6 +313,7 @@ fn unknown_names_the_option_that_lifts_the_limit() {
             id % 40
         )
     };
+
     let read =
         "{\"i\":9999,\"c\":9999,\"f\":\"dequeue\",\"t0\":1,\"t1\":2,\"out\":\"none of them\"}\n";
     folder.write("many.jsonl", (0..60).map(unknown).chain([read.to_owned()]).collect::<String>());
@@ -331,6 +350,7 @@ fn names_are_shown_and_command_nothing() {
     folder.write(&format!("{name}.bad"), register("3"));
     folder.write(&format!("{name}.cut"), &register("1")[..150]);
     folder.write(&format!("{name}.jsonl"), format!("{{\"meta\":{{\"model\":{}}}}}\n", json!(name)));
+
     for (ending, message) in [
         ("good", "register"),
         ("bad", ":4:1: not linearizable"),
@@ -352,11 +372,13 @@ fn names_are_shown_and_command_nothing() {
             );
         }
     }
+
     let said = folder.squall(&["check", &format!("{name}.jsonl")]);
     assert!(
         said.code == 2 && said.only_line().contains(&format!("found model `{spelled}`")),
         "{said:?}"
     );
+
     for arguments in [
         &["check", "x", "--model", name][..],
         &["check", "x", "--time-limit", name],
@@ -412,6 +434,7 @@ fn verify_witness(text: &str) {
         .filter_map(|(place, one)| place.map(|place| (place, one)))
         .collect();
     order.sort_by_key(|(place, _)| *place);
+
     let mut states = BTreeMap::new();
     let mut latest_invocation = 0;
     for (place, operation) in &order {
@@ -429,6 +452,7 @@ fn verify_witness(text: &str) {
         );
         latest_invocation = latest_invocation.max(operation.invoked_at);
     }
+
     let answered =
         operations.iter().filter(|operation| matches!(operation.outcome, Outcome::Ok(_))).count();
     assert!(order.len() >= answered, "each answer has its place: {} of {answered}", order.len());
@@ -442,6 +466,7 @@ fn run_writes_histories_that_check_judges_alike() {
     folder.write("stormy.ron", brief(storm));
     folder.write("deep/down/calm.ron", brief(""));
     folder.write("deep/calm.ron", brief(""));
+
     let said = folder.squall(&[
         "run",
         "stormy.ron",
@@ -453,6 +478,7 @@ fn run_writes_histories_that_check_judges_alike() {
         "out/histories",
         "--json",
     ]);
+
     assert_eq!(said.code, 0, "{said:?}");
     let files = folder.list("out/histories");
     assert_eq!(files, ["calm-4-7.jsonl", "calm-7.jsonl", "down-calm-7.jsonl", "stormy-7.jsonl"]);
@@ -465,6 +491,7 @@ fn run_writes_histories_that_check_judges_alike() {
         operations += json["operations"].as_u64().unwrap() - json["unknown"].as_u64().unwrap();
         verify_witness(&folder.read(&path));
     }
+
     assert_eq!(said.json()["operations"].as_u64(), Some(operations));
     let again = folder.squall(&["run", "stormy.ron", "--seed", "7", "--json"]).json();
     assert_eq!(

@@ -49,6 +49,7 @@ fn a_number_of_runs_ends_a_hunt_and_jobs_change_nothing() {
             "--json",
         ])
     };
+
     let said = hunt("1");
     let json = said.json();
     assert_eq!(
@@ -100,6 +101,7 @@ fn failures_with_one_cause_are_one_record_and_one_entry() {
         "records",
         "--json",
     ];
+
     let said = folder.squall(&arguments);
     let causes = said.json()["causes"].clone();
     let found = |n: usize| {
@@ -109,6 +111,7 @@ fn failures_with_one_cause_are_one_record_and_one_entry() {
             causes[n]["runs"].as_u64(),
         )
     };
+
     assert_eq!(
         (said.code, causes.as_array().unwrap().len(), folder.list("records").len()),
         (10, 2, 2),
@@ -122,6 +125,7 @@ fn failures_with_one_cause_are_one_record_and_one_entry() {
             Some(4)
         )
     );
+
     assert_eq!(
         found(1),
         ("expect: found a run that passed, expected a stall", "liveness", Some(4))
@@ -131,6 +135,7 @@ fn failures_with_one_cause_are_one_record_and_one_entry() {
         2,
         "the others are only counted: {said:?}"
     );
+
     let file = causes[1]["seed_file"].as_str().unwrap();
     assert_eq!(folder.squall(&["replay", file]).code, 11);
     let replay: Vec<_> = causes[1]["replay"].as_str().unwrap().split(' ').skip(1).collect();
@@ -144,6 +149,7 @@ fn a_hunt_stops_after_enough_failures_or_when_the_time_is_over() {
     let json = said.json();
     assert_eq!((said.code, &json["stopped"]), (11, &"failures".into()), "{said:?}");
     assert!(json["failed"].as_u64() >= Some(3), "{said:?}");
+
     // The first run is from an earlier command, so that the result does not depend on the speed of
     // the machine.
     assert_eq!(folder.squall(&["hunt", "fine.ron", "--runs", "1", "--state", "state.ron"]).code, 0);
@@ -172,11 +178,13 @@ fn an_interrupted_hunt_sums_up_and_can_go_on() {
         line.clear();
         assert!(err.read_line(&mut line).unwrap() > 0, "the hunt ended before its first failure");
     }
+
     assert!(
         Command::new("kill").args(["-INT", &child.id().to_string()]).status().unwrap().success()
     );
     let mut rest = String::new();
     err.read_to_string(&mut rest).unwrap();
+
     let said = Said::new(&child.wait_with_output().unwrap());
     let json = said.json();
     assert_eq!(
@@ -184,6 +192,7 @@ fn an_interrupted_hunt_sums_up_and_can_go_on() {
         (130, &"interrupted".into(), Some("interrupted")),
         "{rest}"
     );
+
     let runs = json["runs"].as_u64().unwrap();
     let more =
         folder.squall(&["hunt", "stalls.ron", "--state", "state.ron", "--runs", "1", "--json"]);
@@ -212,15 +221,18 @@ fn a_hunt_in_two_parts_finds_the_same_as_one_without_a_stop() {
         ];
         folder.squall(&[&arguments[..], &["--seed", "7", "--state", state]].concat())
     };
+
     let whole = hunt("12", "whole.ron");
     assert_eq!(
         (hunt("5", "parts/state.ron").code, folder.list("parts")),
         (11, vec!["state.ron".to_owned()])
     );
+
     let rest = hunt("7", "parts/state.ron");
     assert_eq!(lasting(&rest), lasting(&whole));
     assert!(rest.err.contains("a hunt in 2 scenarios, after 5 earlier runs\n"), "{rest:?}");
     assert!(!rest.err.contains(", recorded in"), "the cause is known: {rest:?}");
+
     let without_time = |file: &str| {
         let text = folder.read(file);
         text.lines().filter(|line| !line.contains("cpu_ns")).collect::<Vec<_>>().join("\n")
@@ -286,10 +298,12 @@ fn a_missing_shard_is_no_success() {
             .code,
         0
     );
+
     assert_eq!(folder.squall(&["hunt", "--merge", "b.ron"]).code, 2);
     let unrun = folder.read("b.ron").replace("2/2", "1/2");
     let (before, rest) = unrun.split_once("ended: [").unwrap();
     folder.write("a.ron", format!("{before}ended: []{}", rest.split_once(']').unwrap().1));
+
     let merged = folder.squall(&["hunt", "--merge", "a.ron", "b.ron", "--json"]);
     assert_eq!(
         (merged.code, &merged.json()["missing_shards"]),
@@ -354,6 +368,7 @@ fn a_state_that_does_not_fit_is_refused_and_stays_as_it_is() {
             .code,
         0
     );
+
     let good = folder.read("good.ron");
     let replaced = |from: &str, to: &str| {
         assert!(good.contains(from), "{from} in {good}");
@@ -377,6 +392,7 @@ fn a_state_that_does_not_fit_is_refused_and_stays_as_it_is() {
         ("shard", replaced("\"1/1\"", "\"5/4\""), "a part and the number of parts, such as 3/64"),
         ("text", replaced("text_hash: \"", "text_hash: \"0"), "found `text_hash` text 0"),
     ];
+
     for (name, text, message) in cases {
         folder.write("bad.ron", &text);
         let said = folder.squall(&["hunt", "fine.ron", "--runs", "1", "--state", "bad.ron"]);
@@ -389,6 +405,7 @@ fn a_state_that_does_not_fit_is_refused_and_stays_as_it_is() {
         assert_eq!(folder.read("bad.ron"), text, "{name}");
         assert_eq!(folder.squall(&["hunt", "--merge", "good.ron", "bad.ron"]).code, 2, "{name}");
     }
+
     let others: [(&[&str], &str); 4] = [
         (&["stalls.ron"], "found `scenarios` fine, expected stalls, as in this command"),
         (&["fine.ron", "--seed", "8"], "found `base_seed` 7, expected 8, as in this command"),
@@ -401,6 +418,7 @@ fn a_state_that_does_not_fit_is_refused_and_stays_as_it_is() {
             "found `shard` one of 1, expected one of 2, as in this command",
         ),
     ];
+
     for (arguments, message) in others {
         let said =
             folder.squall(&[&["hunt", "--runs", "1", "--state", "good.ron"], arguments].concat());
@@ -425,6 +443,7 @@ fn wrong_usage_is_refused_before_anything_runs() {
         (&["fine.ron", "--runs", "1", "--state", "file/state.ron"], "file/state.ron: "),
         (&["fine.ron", "--runs", "1", "--out", "file"], "file: "),
     ];
+
     for (arguments, message) in cases {
         let said = folder.squall(&[&["hunt"], arguments].concat());
         assert!(
@@ -461,6 +480,7 @@ fn a_hunt_names_the_settings_and_faults_that_never_met() {
         "paused.ron",
         brief(&format!("engine: (database: true, tight_driver: true), {pause}")),
     );
+
     let said = folder.squall(&[
         "hunt",
         "fine.ron",
@@ -473,6 +493,7 @@ fn a_hunt_names_the_settings_and_faults_that_never_met() {
         "world",
         "--json",
     ]);
+
     let json = said.json();
     let unmet = json!([["fault kill", "fault pause"], ["fault kill", "setting database"]]);
     assert_eq!((&json["met_pairs"], &json["unmet_pairs"]), (&1.into(), &unmet), "{said:?}");

@@ -21,6 +21,7 @@ fn hunted(id: &str, arena: &str, code: i32, property: &str) {
         "found",
         "--json",
     ]);
+
     let json = said.json();
     assert_eq!(
         (said.code, &json["found"], &json["arena"]),
@@ -29,6 +30,7 @@ fn hunted(id: &str, arena: &str, code: i32, property: &str) {
     );
     assert_eq!(json["checker"], property, "{json}");
     assert!(json["cpu_ns"].as_u64() > Some(0), "{json}");
+
     let file = json["seed_file"].as_str().unwrap();
     let text = folder.read(file);
     assert!(
@@ -37,6 +39,7 @@ fn hunted(id: &str, arena: &str, code: i32, property: &str) {
             .all(|part| text.contains(part)),
         "{text}"
     );
+
     let replayed = folder.squall(&["replay", file, "--json"]);
     let json = replayed.json();
     assert_eq!(
@@ -109,6 +112,7 @@ fn the_control_finds_nothing_in_any_arena() {
             "4",
             "--json",
         ]);
+
         let json = said.json();
         assert_eq!(
             (said.code, &json["found"], &json["arena"]),

@@ -148,6 +148,7 @@ fn no_command_minds_a_reader_who_leaves() {
         "history.jsonl",
         "{\"i\":0,\"c\":0,\"f\":\"get\",\"k\":\"x\",\"t0\":3,\"t1\":4,\"out\":\"1\"}\n",
     );
+
     let cases: [(&[&str], i32); 11] = [
         (&["--help"], 0),
         (&["scenario", "list"], 0),
@@ -161,6 +162,7 @@ fn no_command_minds_a_reader_who_leaves() {
         (&["check", "history.jsonl", "--model", "kv", "--json"], 10),
         (&["wal", "inspect", "."], 17),
     ];
+
     for (arguments, code) in cases {
         let (heard, unheard) = (folder.squall(arguments), without_reader(&folder, arguments));
         assert_eq!(

@@ -33,6 +33,7 @@ fn a_failure_is_recorded_and_replayed() {
     );
     assert_eq!(failure["seed_file"].as_str(), Some(file.as_str()));
     assert_eq!(failure["replay"].as_str(), Some(format!("squall replay {file}").as_str()));
+
     let text = folder.read(&file);
     for part in [
         "format: 2,",
@@ -44,6 +45,7 @@ fn a_failure_is_recorded_and_replayed() {
     ] {
         assert!(text.contains(part), "no {part} in {text}");
     }
+
     let replayed = folder.squall(&["replay", &file, "--json"]);
     let json = replayed.json();
     let hash = said.json()["results"][0]["trace_hash"].clone();
@@ -135,6 +137,7 @@ fn an_edited_plan_is_replayed_as_such_and_said_so() {
             text.lines().enumerate().filter(|(i, _)| *i != line).map(|(_, line)| line).collect();
         rest.join("\n")
     };
+
     for (name, edited) in [("fault", without("(id: \"kill")), ("operation", without("(think:"))] {
         folder.write("edited.ron", edited);
         let replayed = folder.squall(&["replay", "edited.ron", "--json"]);
@@ -150,6 +153,7 @@ fn an_edited_plan_is_replayed_as_such_and_said_so() {
         );
         assert_ne!(json["trace_hash"], said.json()["results"][0]["trace_hash"], "{name}");
     }
+
     folder.write("layout.ron", format!("// mine\n{}", text.replace("clients: [", "clients:\n\n[")));
     let replayed = folder.squall(&["replay", "layout.ron", "--json"]).json();
     assert_eq!(
@@ -230,6 +234,7 @@ fn a_record_that_is_damaged_newer_or_inconsistent_is_refused() {
         ("key", replaced("key: 1,", "key: 0,"), "found `key` 0, expected a key from 1 on"),
         ("client", replaced("(id: 2,", "(id: 1,"), "found `id` 1 twice"),
     ];
+
     for (name, edited, message) in cases {
         folder.write("bad.ron", edited);
         let said = folder.squall(&["replay", "bad.ron"]);

@@ -79,6 +79,7 @@ fn without_the_flag_it_only_tells_what_would_happen() {
     ] {
         assert!(said.out.contains(part), "{part}: {}", said.out);
     }
+
     assert!(said.err.contains("nothing was written") && said.err.contains(DO_IT), "{said:?}");
     assert!(!folder.path("new").exists());
     let (_, command) = said.err.trim_end().split_once("does it: squall ").unwrap();
@@ -173,6 +174,7 @@ fn a_new_folder_that_is_in_use_is_refused() {
         let said = look(&folder, &["revive", "node", "--out", out, DO_IT]);
         assert_eq!((said.code, said.only_line()), (2, expected));
     }
+
     assert_eq!(folder.list("used"), ["notes"]);
     folder.write("other/log/notes", "precious");
     let said = folder.squall(&["wal", "revive", "node", "--out", "missing/../other", DO_IT]);
@@ -295,10 +297,12 @@ async fn start(
     let mut raft =
         Config { initialize: !folder.exists(), ..Config::new(cluster, NodeId(me), members) };
     (raft.snapshots.entries, raft.snapshots.trailing_entries) = (entries, 0);
+
     // No leader changes on a busy machine.
     raft.timing.election_timeout_min_ns = 1_000 * MS;
     raft.timing.election_timeout_max_ns = 2_000 * MS;
     raft.timing.disk_stall_ns = 10_000 * MS;
+
     let Opened { boot, files } = Opened::open(folder).unwrap();
     let config = ServerConfig {
         limits: Limits::for_config(&raft),

@@ -52,6 +52,7 @@ fn one_seed_is_one_line_of_json_with_its_hash() {
     let said = folder.squall(&["run", "calm", "--seed", "7", "--json"]);
     assert_eq!((said.code, said.out.lines().count()), (0, 1), "{said:?}");
     assert!(said.out.ends_with("}\n"));
+
     let json = said.json();
     let object = json.as_object().unwrap();
     let mut expected: Vec<&str> = TOTALS
@@ -61,6 +62,7 @@ fn one_seed_is_one_line_of_json_with_its_hash() {
         .collect();
     expected.sort_unstable();
     assert_eq!(keys(object), expected);
+
     for total in TOTALS {
         assert!(json[total].is_u64(), "{total}: {}", json[total]);
     }
@@ -74,6 +76,7 @@ fn one_seed_is_one_line_of_json_with_its_hash() {
         "{json}"
     );
     assert_eq!(json["failures"], Value::Array(Vec::new()));
+
     let result = &json["results"][0];
     assert_eq!(json["results"].as_array().unwrap().len(), 1);
     let mut expected = [
@@ -89,6 +92,7 @@ fn one_seed_is_one_line_of_json_with_its_hash() {
         "verdict",
     ]
     .to_vec();
+
     expected.extend([
         "bytes",
         "connections",
@@ -97,6 +101,7 @@ fn one_seed_is_one_line_of_json_with_its_hash() {
         "not_judged",
         "reconnects",
     ]);
+
     expected.sort_unstable();
     assert_eq!(keys(result.as_object().unwrap()), expected);
     assert_eq!(
@@ -124,6 +129,7 @@ fn one_seed_is_one_line_of_json_with_its_hash() {
         (&0.into(), &0.into()),
         "the world has no wires"
     );
+
     let marks = result["marks"].as_object().unwrap();
     assert!(
         marks.values().all(Value::is_u64) && marks["read_confirmed_by_round"].as_u64() > Some(0)
@@ -140,6 +146,7 @@ fn seeds_are_drawn_from_a_base_that_is_printed() {
     assert_eq!((said.code, json["runs"].as_u64()), (0, Some(3)), "{said:?}");
     assert!(said.err.contains(&format!("base seed {base}:")), "{said:?}");
     assert!(json["results"][0].get("trace_hash").is_none(), "{json}");
+
     let operations = |seed: u64| {
         folder.squall(&["run", "brief.ron", "--seed", &seed.to_string(), "--json"])
             .json()["operations"].as_u64().unwrap()
@@ -149,10 +156,12 @@ fn seeds_are_drawn_from_a_base_that_is_printed() {
         Some(operations(base) + operations(base + 1) + operations(base + 2))
     );
     assert_eq!(base, squall_effort::seed(), "SQUALL_SEED replaces the draw");
+
     let mut command = folder.command(&["run", "brief.ron", "--seeds", "1", "--json"]);
     let [one, other] =
         [(); 2].map(|()| Said::new(&command.env_remove("SQUALL_SEED").output().unwrap()).json());
     assert_ne!(one["base_seed"], other["base_seed"], "drawn anew at each start");
+
     let refused = Said::new(&command.env("SQUALL_SEED", "seven").output().unwrap());
     assert_eq!(
         (refused.code, refused.only_line()),
@@ -172,6 +181,7 @@ fn a_seeds_result_depends_on_nothing_else() {
              Kill(Leader))],\n",
         ),
     );
+
     let alone = folder.squall(&["run", "brief.ron", "--seed", "7", "--jobs", "1", "--json"]);
     for arguments in [
         &["run", "brief.ron", "--seed", "7", "--jobs", "1", "--json"][..],
@@ -181,6 +191,7 @@ fn a_seeds_result_depends_on_nothing_else() {
         let said = folder.squall(arguments);
         assert_eq!(result(&said, "brief"), result(&alone, "brief"), "{arguments:?}");
     }
+
     let other = folder.squall(&["run", "brief.ron", "--seed", "8", "--json"]);
     assert_ne!(result(&other, "brief")["trace_hash"], result(&alone, "brief")["trace_hash"]);
     let replayed = folder.squall(&["replay", "brief.ron", "--seed", "7", "--json"]).json();
@@ -210,6 +221,7 @@ fn the_table_and_nothing_else_goes_to_standard_error() {
     folder.write("brief.ron", brief(""));
     let said = folder.squall(&["run", "brief.ron", "--seed", "1"]);
     assert_eq!((said.code, said.out.as_str()), (0, ""));
+
     let lines: Vec<Vec<&str>> =
         said.err.lines().map(|line| line.split_whitespace().collect()).collect();
     let head = [
@@ -223,6 +235,7 @@ fn the_table_and_nothing_else_goes_to_standard_error() {
         "marks",
         "verdict",
     ];
+
     assert_eq!(lines[0], head);
     assert_eq!((lines[1][0], lines[1][1], lines[1][8]), ("brief", "1", "pass"));
     assert_eq!((lines[2][0], *lines[2].last().unwrap()), ("all", "pass"));
@@ -238,6 +251,7 @@ fn a_story_that_never_happens_is_vacuous_from_twenty_runs_on() {
             .replace("600ms", "100ms")
             .replace("count: 4", "count: 1"),
     );
+
     let said = folder.squall(&["run", "idle.ron", "--seeds", "20", "--json"]);
     assert_eq!(
         (said.code, said.json()["results"][0]["verdict"].as_str()),

@@ -52,12 +52,14 @@ fn a_story_has_the_lost_write_and_the_late_message_in_words() {
         (when: At("900ms"), what: Message(from: All, to: All, kind: "request-vote", fate: Late("60ms"))),
     ])"#;
     folder.write("lost.ron", scenario);
+
     let story = folder.squall(&["replay", "lost.ron", "--seed", "1", "--story"]).out;
     for part in
         ["512 bytes (never durable)", "unsynced bytes; this hits wal-", "(sent 60ms ago)", "+295"]
     {
         assert!(story.contains(part), "found no {part:?} in\n{story}");
     }
+
     // The client begins each operation at the instant at which the one before ends.
     let steps = Vec::from_iter(
         story
@@ -69,6 +71,7 @@ fn a_story_has_the_lost_write_and_the_late_message_in_words() {
         !at_once.is_empty() && at_once.iter().all(|pair| pair[0].1.starts_with("is done")),
         "{story}"
     );
+
     let trace = folder
         .squall(&["replay", "lost.ron", "--seed", "1", "--kind", "client", "--until", "1s"])
         .out;
@@ -88,6 +91,7 @@ fn a_result_does_not_depend_on_jobs_and_loses_nothing() {
     .replace('\n', "\r\n");
     folder.write(&file, &text);
     assert_eq!(folder.squall(&["shrink", &file, "--jobs", "1", "--out", "one.ron"]).code, 0);
+
     let json = folder.squall(&["shrink", &file, "--jobs", "5", "--json"]).json();
     assert_eq!(
         (&json["before"]["faults"], &json["after"]["faults"]),
@@ -128,6 +132,7 @@ fn a_record_that_passes_or_is_nonsense_gets_a_sentence() {
             );
         }
     }
+
     folder.write(
         "odd.ron",
         text.replace("scenario: \"noisy\"", r#"scenario: "</title><b>\u{1b}\n""#),

@@ -107,6 +107,7 @@ fn a_trace_names_the_decision_then_the_sync_that_let_a_message_go() {
         let Some((_, what)) = line.split_once(" n").filter(|_| !causes.is_empty()) else {
             continue;
         };
+
         let node = what.split(' ').next().unwrap();
         if what.contains(" appended t") {
             let (first, second) = (events[causes[0]], events[causes[1]]);
@@ -127,6 +128,7 @@ fn a_trace_names_the_decision_then_the_sync_that_let_a_message_go() {
             told += 1;
         }
     }
+
     assert!(acknowledged > 10 && told > 10, "{acknowledged} acknowledgements, {told} heartbeats");
     // Older builds write no causes, and their traces can still be compared.
     let without = |line: &str| line.split(" (because of #").next().unwrap().to_owned() + "\n";

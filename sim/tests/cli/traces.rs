@@ -14,6 +14,7 @@ fn a_trace_is_cut_out_between_two_times() {
     let said = folder
         .squall(&["replay", "calm", "--seed", "3", "--trace", "--from", "1s", "--until", "1.1s"]);
     assert_eq!(said.code, 0, "{}", said.err);
+
     let times: Vec<_> = said.out.lines().map(at_ns).collect();
     assert!(times.len() > 200 && times.is_sorted(), "{} lines", times.len());
     assert!(times.iter().all(|at| (1_000_000_000..=1_100_000_000).contains(at)));
@@ -22,16 +23,19 @@ fn a_trace_is_cut_out_between_two_times() {
     {
         assert!(said.out.contains(part), "no {part} in {}", said.out);
     }
+
     let times_alone =
         folder.squall(&["replay", "calm", "--seed", "3", "--from", "1s", "--until", "1.1s"]);
     assert_eq!(times_alone.out, said.out, "times imply a trace");
     let json = folder.squall(&["replay", "calm", "--seed", "3", "--from", "1s", "--json"]);
     assert_eq!(json.out.lines().count(), 1, "whoever reads JSON gets nothing else");
+
     let whole = folder.squall(&["replay", "calm", "--seed", "3", "--trace"]);
     assert!(
         whole.out.contains(&said.out) && whole.out.lines().count() > 20 * times.len(),
         "a part of the whole"
     );
+
     let nothing = folder
         .squall(&["replay", "calm", "--seed", "3", "--trace", "--from", "2s", "--until", "1s"]);
     assert_eq!((nothing.code, nothing.out.as_str()), (0, ""));
@@ -48,6 +52,7 @@ fn a_trace_shows_only_the_chosen_nodes_links_and_kinds() {
         assert_eq!(said.code, 0, "{}", said.err);
         said.out.lines().map(str::to_owned).collect::<Vec<_>>()
     };
+
     let all = lines(&[]);
     let kept = |keeps: &dyn Fn(&str) -> bool| {
         all.iter().filter(|line| keeps(line)).cloned().collect::<Vec<_>>()
@@ -63,11 +68,13 @@ fn a_trace_shows_only_the_chosen_nodes_links_and_kinds() {
             || line.contains("n1 <- n2")
             || line.contains("n2 <- n1"))
     );
+
     assert_eq!(lines(&["--kind", "disk"]), kept(&|line| line.contains(" disk: ")));
     assert_eq!(
         lines(&["--no-clients"]),
         kept(&|line| !line.contains(" request ") && !line.contains(" answer "))
     );
+
     let wrong = folder.squall(&["replay", "calm", "--seed", "3", "--link", "2"]);
     assert!(wrong.code == 2 && wrong.err.contains("expected two nodes, such as 1-3"), "{wrong:?}");
     let unknown = folder.squall(&["replay", "calm", "--seed", "3", "--kind", "letter"]);
@@ -83,6 +90,7 @@ fn another_build_is_compared_with_this_one() {
     let itself = env!("CARGO_BIN_EXE_squall");
     let same = folder.squall(&["replay", "calm", "--seed", "3", "--against", itself]);
     assert!(same.code == 0 && same.out.starts_with("no difference in "), "{same:?}");
+
     folder.write("own.ron", brief(""));
     let drawn = folder.squall(&["replay", "own.ron", "--against", itself]);
     assert_eq!(drawn.code, 0, "both run the seed that was drawn: {drawn:?}");
@@ -93,6 +101,7 @@ fn another_build_is_compared_with_this_one() {
             2
         );
     }
+
     assert_eq!(folder.read("trace.txt"), "earlier");
     let none = folder.squall(&["replay", "calm", "--seed", "3", "--against", "/bin/false"]);
     assert!(none.code == 2 && none.err.contains("found no trace"), "{none:?}");
@@ -124,6 +133,7 @@ fn diff_names_the_first_difference() {
     let same = folder.squall(&["diff", "calm@1", "calm@1"]);
     assert_eq!((same.code, same.err.as_str()), (0, ""));
     assert!(same.out.starts_with("no difference in ") && same.out.lines().count() == 1, "{same:?}");
+
     let other = folder.squall(&["diff", "calm@1", "calm@2"]);
     assert_eq!(other.code, 1, "{other:?}");
     assert!(other.out.contains("the first difference is in line "), "{other:?}");
@@ -165,6 +175,7 @@ fn rust_log_prints_observations_with_virtual_time_and_node() {
     let said = log("squall=debug");
     let lines: Vec<_> = said.err.lines().filter(|line| line.contains("DEBUG squall: ")).collect();
     assert!(said.code == 0 && said.out.is_empty() && lines.len() > 50, "{said:?}");
+
     for line in &lines {
         let (_, fields) = line.split_once(" at=").unwrap_or_else(|| panic!("no time in {line}"));
         let (time, node) =
@@ -172,6 +183,7 @@ fn rust_log_prints_observations_with_virtual_time_and_node() {
         assert!((1_000_000_000..=1_100_000_000).contains(&at_ns(time)), "{line}");
         assert!((1..=5).contains(&node.trim().parse::<u32>().unwrap()), "{line}");
     }
+
     assert!(lines.iter().any(|line| line.contains("commits up to")));
     assert!(!log("squall=info").err.contains("DEBUG"));
     assert!(!folder.squall(&arguments).err.contains("DEBUG"));

@@ -81,6 +81,7 @@ fn a_log_in_order_is_shown_segment_by_segment() {
             json!({ "cluster": 0x5175_616c_6c00_0007_u64, "node": 2, "incarnation": 1 })
         );
         assert_eq!(found["running"], json!(false));
+
         let files: Vec<_> = found["segments"]
             .as_array()
             .unwrap()
@@ -88,6 +89,7 @@ fn a_log_in_order_is_shown_segment_by_segment() {
             .map(|segment| segment["file"].as_str().unwrap())
             .collect();
         assert_eq!(files, SEGMENTS, "oldest first");
+
         let middle = &found["segments"][1];
         assert_eq!(
             (&middle["previous"], &middle["sealed_by"]),
@@ -97,6 +99,7 @@ fn a_log_in_order_is_shown_segment_by_segment() {
             (&middle["base"], &middle["reserved_bytes"], &middle["pieces"]),
             (&json!(6), &json!(0), &json!([]))
         );
+
         let boot = &found["boot"];
         assert_eq!(
             (&boot["outcome"], &boot["term"], &boot["vote"], &boot["does"]),
@@ -107,6 +110,7 @@ fn a_log_in_order_is_shown_segment_by_segment() {
             (&json!({ "index": 4, "term": 1 }), &json!(4), &json!(8))
         );
     }
+
     let said = look(&folder, &["inspect", "node"]);
     assert_eq!(
         (said.code, said.out.lines().count()),
@@ -127,11 +131,13 @@ fn every_record_is_shown_if_wanted() {
         said.out.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     let (survey, frames) = lines.split_last().unwrap();
     assert_eq!(survey["totals"]["frames"], json!(frames.len()));
+
     let numbers: Vec<_> = frames.iter().map(|frame| frame["frame"].as_u64().unwrap()).collect();
     assert!(numbers.is_sorted(), "oldest first: {numbers:?}");
     let records: Vec<_> =
         frames.iter().flat_map(|frame| frame["records"].as_array().unwrap()).collect();
     assert_eq!(survey["totals"]["records"], json!(records.len()));
+
     let damaged: Vec<_> =
         records.iter().filter(|record| record["intact"] == json!(false)).collect();
     assert_eq!(
@@ -140,6 +146,7 @@ fn every_record_is_shown_if_wanted() {
             "kind": "command", "index": 6, "term": 3, "payload_bytes": 1600, "intact": false
         })]
     );
+
     let text = look(&folder, &["inspect", "node", "--records"]);
     assert_eq!(text.out.lines().filter(|line| line.contains("  frame ")).count(), records.len());
     assert!(
@@ -176,11 +183,13 @@ fn a_torn_tail_is_overwritten_as_a_boot_would_and_kept() {
         "what a power loss leaves is no damage"
     );
     assert_eq!(said.json()["segments"][2]["unwritten_frames"], json!(1));
+
     let said = look(&folder, &["repair", "node"]);
     assert!(said.code == 0 && said.err.contains("--yes"), "{said:?}");
     let said = folder.squall(&["wal", "repair", "node", "--yes"]);
     assert!(said.code == 0 && said.out.contains("a boot accepts the log now"), "{said:?}");
     assert_eq!(folder.list("node"), ["boot", "cut-1", "lock", "log"]);
+
     let copy = format!("{}.from-2048", SEGMENTS[2]);
     assert_eq!(folder.list("node/cut-1"), [copy.as_str(), "why.txt"]);
     assert_eq!(fs::read(folder.path(&format!("node/cut-1/{copy}"))).unwrap(), torn[2048..3584]);
@@ -209,6 +218,7 @@ fn damage_is_cut_off_only_if_that_is_said_in_full() {
             SEGMENTS[..2].to_vec(),
         ),
     ];
+
     for (at, what, copy, mut left) in cases {
         let folder = node("wal-damage", "wal-v1-preallocated");
         change(&folder, 2, at, 1);
@@ -220,6 +230,7 @@ fn damage_is_cut_off_only_if_that_is_said_in_full() {
             "{}",
             said.out
         );
+
         for arguments in [
             &["repair", "node"][..],
             &["repair", "node", "--yes"],
@@ -233,14 +244,17 @@ fn damage_is_cut_off_only_if_that_is_said_in_full() {
             );
             assert!(said.err.starts_with("nothing was changed"), "{said:?}");
         }
+
         let said = folder.squall(&["wal", "repair", "node", "--yes", "--discard-acknowledged"]);
         assert_eq!(said.code, 0, "{said:?}");
         left.sort_unstable();
         assert_eq!(folder.list("node/log")[1..], left, "behind the snapshot");
+
         let mut taken = vec![copy.as_str(), "why.txt"];
         taken.extend((left.len() == 2).then_some(newest));
         taken.sort_unstable();
         assert_eq!(folder.list("node/cut-1"), taken);
+
         // The copy contains every byte that was removed.
         let (file, from) = copy.split_once(".from-").unwrap();
         let kept = fs::read(folder.path(&format!("node/cut-1/{copy}"))).unwrap();
@@ -251,6 +265,7 @@ fn damage_is_cut_off_only_if_that_is_said_in_full() {
                 && before[from + kept.len()..].iter().all(|byte| *byte == 0)
         );
         assert!(folder.read("node/cut-1/why.txt").contains("does not match its checksum"));
+
         let said = look(&folder, &["inspect", "node", "--json"]);
         let boot = &said.json()["boot"];
         assert_eq!((said.code, &boot["outcome"], &boot["last"]), (0, &json!("accepts"), &json!(6)));
@@ -263,6 +278,7 @@ fn what_is_no_log_is_taken_out_without_loss_and_unfinished_files_stay() {
     let unfinished = SEGMENTS[2].replace(".log", ".new");
     folder.write(&format!("node/log/{unfinished}"), "half a header");
     folder.write("node/log/notes-2.txt", "precious");
+
     let said = look(&folder, &["inspect", "node", "--json"]);
     assert_eq!((said.code, &said.json()["boot"]["file"]), (17, &json!("notes-2.txt")));
     let whats: Vec<_> = said.json()["others"]
@@ -272,6 +288,7 @@ fn what_is_no_log_is_taken_out_without_loss_and_unfinished_files_stay() {
         .map(|other| other["what"].clone())
         .collect();
     assert_eq!(whats, ["unknown", "snapshot", "unfinished"]);
+
     let said = folder.squall(&["wal", "repair", "node/log", "--yes"]);
     assert_eq!(said.code, 0, "{said:?}");
     assert_eq!(folder.list("node/cut-1"), ["notes-2.txt", "why.txt"]);
@@ -293,6 +310,7 @@ fn while_a_server_runs_it_is_looked_at_and_not_touched() {
             .out
             .contains("a server runs here, so the picture may be moving")
     );
+
     for dir in ["node", "node/log"] {
         let said = look(&folder, &["repair", dir, "--yes"]);
         assert_eq!(
@@ -390,6 +408,7 @@ fn a_log_on_a_volume_of_its_own_is_repaired() {
     std::os::unix::fs::symlink(&volume, folder.path("node/log")).unwrap();
     change(&folder, 2, 40, 1);
     folder.write("node/log/notes-2.txt", "precious");
+
     let newest = fs::read(volume.join(SEGMENTS[2])).unwrap();
     let said = folder.squall(&["wal", "repair", "node/log", "--yes", "--discard-acknowledged"]);
     let left = fs::read_dir(&volume).unwrap().count();
@@ -408,6 +427,7 @@ fn copies_that_cannot_be_written_are_told_before_anything_changes() {
     let mut command = folder.command(&[]);
     let program = command.get_program().to_owned();
     command = std::process::Command::new("sh");
+
     let said = Said::new(
         &command.current_dir(folder.path("")).args(["-c", limited]).arg(program).output().unwrap(),
     );
@@ -418,6 +438,7 @@ fn copies_that_cannot_be_written_are_told_before_anything_changes() {
         "{said:?}"
     );
     assert!(all(&folder).keys().eq(before.keys()), "nothing is left of the copies");
+
     let said = folder.squall(&["wal", "repair", "node", "--yes", "--keep-in", "nowhere"]);
     assert!(
         said.code == 2
@@ -425,6 +446,7 @@ fn copies_that_cannot_be_written_are_told_before_anything_changes() {
             && said.err.contains("nothing was changed"),
         "{said:?}"
     );
+
     folder.write("room/empty", "");
     let said = folder.squall(&["wal", "repair", "node", "--yes", "--keep-in", "room"]);
     assert_eq!((said.code, folder.list("room/cut-1").len()), (0, 2), "{said:?}");
@@ -449,6 +471,7 @@ fn the_next_command_can_be_pasted_whatever_the_folder_is_called() {
                 .output()
                 .unwrap(),
         );
+
         assert!(
             said.code == 0 && said.out.contains("a boot accepts the log now"),
             "{name:?}: {typed}: {said:?}"
@@ -469,6 +492,7 @@ fn a_reader_that_goes_away_changes_neither_the_repair_nor_the_exit_code() {
         drop((child.stdout.take(), child.stderr.take()));
         child.wait().unwrap().code()
     };
+
     for more in [&[][..], &["--json"], &["--records"], &["--records", "--json"]] {
         assert_eq!(unheard(&[&["wal", "inspect", "node"], more].concat()), Some(17), "{more:?}");
     }

@@ -119,6 +119,7 @@ pub fn a_gossip_map_passes_and_its_bugs_break_its_own_rules() {
         );
         has(&package.run(("gossip", bug), &hunt, 11), &[rule, "n1 is Node { map: {"]);
     }
+
     package.run(("gossip", "silent"), "squall run rumours.ron --seed 1 --shrink 0", 11);
     let replay =
         format!("squall replay {} --kind Pull --kind client --until 200ms", package.record());
@@ -159,6 +160,7 @@ pub fn misspelt_names_of_a_protocol_are_refused_at_their_place() {
         has(&package.run(("gossip", ""), "squall run rumours.ron", 2), &[expected]);
         has(&package.run(("gossip", ""), "squall scenario lint rumours.ron", 2), &[expected]);
     }
+
     let waits_for = |kind| {
         Package::new(
             "misspelt-names",
@@ -167,6 +169,7 @@ pub fn misspelt_names_of_a_protocol_are_refused_at_their_place() {
             ),
         )
     };
+
     has(
         &waits_for("Ping").run(("lone", ""), "squall run", 2),
         &["or one that the protocol lists in `KINDS`"],

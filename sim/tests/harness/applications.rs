@@ -106,6 +106,7 @@ async fn careless(raft: Raft<Queue, Sim>, command: Command, _: Context) -> Resul
             .read_with(Consistency::Local, |queue| queue.query(command).expect("a query"))
             .await;
     }
+
     if matches!(command, Command::Ack(_)) && mistake() == "deadlock" {
         std::future::pending::<()>().await;
     }
@@ -137,6 +138,7 @@ pub fn main(system: &str) -> ExitCode {
         Command::Expire(_) => Err("it is left out".to_owned()),
         _ => Ok(()),
     };
+
     match system {
         "app" => jobs::storm().main(),
         "app-alone" => jobs::storm()
@@ -206,6 +208,7 @@ pub fn the_queue_of_the_guide_passes_and_shows_its_own_things() {
     for paragraph in code.split("\n\n").skip(1) {
         assert!(squeezed(guide).contains(&squeezed(paragraph)), "the guide lacks:\n{paragraph}");
     }
+
     let package = Package::new("app", "");
     let scenario = guide
         .split("```ron\n")
@@ -215,6 +218,7 @@ pub fn the_queue_of_the_guide_passes_and_shows_its_own_things() {
     std::fs::write(package.0.join("scenarios/brief.ron"), scenario).expect("a file");
     package.run(("app", ""), "", 0);
     package.run(("app", ""), "squall run handles/recovery --seeds 3", 0);
+
     let said = package.run(
         ("app", ""),
         "squall replay scenarios/brief.ron --seed 1 --trace --state-at 1900ms",

@@ -72,6 +72,7 @@ impl Machine for Queue {
                 return self.workers.get(&one.wrapping_sub(1)).map(|_| Reply::Torn);
             }
         };
+
         assert!(mistake() != "twice" || !self.done.contains(&receipt), "it is done twice");
         self.workers.remove(&receipt)?;
         self.done.insert(receipt);

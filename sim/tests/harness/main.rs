@@ -218,6 +218,7 @@ fn mistakes_in_the_code_are_named_as_the_users() {
             "Sum panics in `apply`: three is too much at sim/tests/harness/systems.rs",
         ],
     );
+
     let hunted = package.run(
         ("plain", "panic"),
         "squall hunt --runs 2 --seed 1 --shrink 0 --out new --json",
@@ -230,6 +231,7 @@ fn mistakes_in_the_code_are_named_as_the_users() {
             &["brief seed 1: nondeterminism", "look at Sum: it must use no clock", "applies"],
         );
     }
+
     has(
         &package.run(("plain", "unsaved"), "squall run snapshots/any --seed 1 --shrink 0", 10),
         &["look at Sum", "#[serde(skip)]"],
@@ -251,10 +253,12 @@ fn scenario_files_give_weights_and_demand_marks() {
     let package = Package::new("weights", "operations: (Reset: 1, Get: 1, Add: 0),");
     // No command meets the mistake.
     package.run(("plain", "panic"), "", 0);
+
     // It runs a thousand times, and an exact end gets bare nodes, which are quick.
     package.write(
         r#"Scenario(nodes: 1, safety: "400ms", clients: [Kv(count: 1)], expect: Progresses, sometimes: ["large", "huge"])"#,
     );
+
     let said = package.run(SOUND, "squall run", 15);
     has(&said, &["brief is vacuous: huge never happened"]);
     for (fields, expected) in [
@@ -296,6 +300,7 @@ fn a_protocol_that_loses_a_write_is_recorded_and_passes_once_it_is_fixed() {
         &package.run(("lone", "memory"), "squall run --seed 1 --shrink 0", 10),
         &["linearizability is violated", "check history: "],
     );
+
     let replay = format!("squall replay {}", package.record());
     has(
         &package.run(
@@ -305,6 +310,7 @@ fn a_protocol_that_loses_a_write_is_recorded_and_passes_once_it_is_fixed() {
         ),
         &["1 fault, 2 operations"],
     );
+
     let said = package.run(
         ("lone", "memory"),
         &format!("{replay} --kind Ping --kind node --state-at 90ms"),
@@ -319,6 +325,7 @@ fn a_protocol_that_loses_a_write_is_recorded_and_passes_once_it_is_fixed() {
             "n1 is Lone { store: Store({",
         ],
     );
+
     package.run(LONE, &replay, 0);
     has(&package.run(SOUND, &replay, 2), &["of the system Lone, expected one of the system Sum"]);
     package.run(LONE, "squall run --seeds 20", 0);
@@ -382,6 +389,7 @@ fn mistakes_in_a_protocol_are_named() {
     ] {
         has(&package.run(("lone", mistake), "squall run --seed 1", code), &[expected]);
     }
+
     has(
         &Package::new("no-leader", CRASHES).run(("lone", "modest"), "", 101),
         &["expected a call of `io.leads`"],
@@ -414,6 +422,7 @@ fn a_known_stale_read_hides_no_other_one() {
     let path = package.0.join(package.record());
     let text = std::fs::read_to_string(&path).expect("a record");
     std::fs::write(&path, text.replace("status: New", "status: Open(\"theirs\")")).expect("a file");
+
     let hunt = format!("{hunt} --known seeds --out new");
     has(
         &package.run(forgets, &hunt, 0),
@@ -424,6 +433,7 @@ fn a_known_stale_read_hides_no_other_one() {
         &hunt.replace("--known seeds", &format!("brief --known {}", package.record())),
         0,
     );
+
     // The second mistake needs more keys, and no crash.
     std::fs::write(
         package.0.join("scenarios/brief.ron"),
@@ -576,6 +586,7 @@ fn main() -> ExitCode {
         verdicts::only_an_unfinished_upgrade_excuses_refused_commands,
         verdicts::the_healing_finishes_an_upgrade,
     ];
+
     // Two tests mostly wait for a limit. This runner does not read the variable that lets others
     // run meanwhile.
     let mut arguments = Arguments::from_args();

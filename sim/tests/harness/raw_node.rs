@@ -54,12 +54,14 @@ impl Protocol for Node {
             .iter()
             .flat_map(|record| decoded::<Vec<Part>>(record.as_bytes().expect("bytes")));
         parts.for_each(|part| part.put_into(&mut disk, io));
+
         let raw = match records.is_empty() {
             true => RawNode::start(config(io), io.random()).expect("valid settings"),
             false => {
                 RawNode::restart(&disk, LogIndex(0), io.random()).expect("a storage with a start")
             }
         };
+
         if mistake() != "unannounced" {
             io.raft().recovered(
                 disk.hard_state().term.0,
@@ -67,6 +69,7 @@ impl Protocol for Node {
                 raw.core().log().last().term.0,
             );
         }
+
         let mut node = Self {
             raw,
             unwritten: VecDeque::new(),
@@ -74,6 +77,7 @@ impl Protocol for Node {
             applied: LogIndex(0),
             reads: Vec::new(),
         };
+
         node.report_members(disk.last_index(), io);
         node.timer(io);
         node
@@ -164,6 +168,7 @@ impl Node {
                 .messages
                 .into_iter()
                 .for_each(|message| io.send(message.envelope.to.node.0, Letter(message)));
+
             if let Some(batch) = ready.batch {
                 let (parts, last) = Part::all_of(&batch);
                 io.write(&Value::Bytes(encoded(&parts)));
@@ -176,6 +181,7 @@ impl Node {
             ready.committed_entries.iter().for_each(|entry| self.apply(entry, io));
             self.reads.extend(ready.read_states);
         }
+
         for read in self.reads.extract_if(.., |read| read.index <= self.applied) {
             let request: Request = decoded(&read.context);
             io.answer(request.id, self.replica.apply(&request));
@@ -268,6 +274,7 @@ impl Part {
             Payload::Command(bytes) => Self::Command(pair(*id), bytes.to_vec()),
             Payload::Configuration(members) => Self::Members(pair(*id), bytes_of(members)),
         };
+
         for write in batch.writes() {
             match write {
                 Write::Start { boot, .. } => parts.push(Self::Start(boot.0)),
@@ -279,6 +286,7 @@ impl Part {
                     .extend(entries.iter().inspect(|entry| last = Some(entry.id)).map(of_entry)),
             }
         }
+
         if let Some((snapshot, head)) = batch.snapshot().zip(batch.log_head()) {
             let (members, state) = (bytes_of(&snapshot.members), snapshot.state.to_vec());
             parts.push(Self::Snapshot {

@@ -81,6 +81,7 @@ pub fn main(system: &str) -> ExitCode {
         }
         (*sum, 0)
     };
+
     match system {
         _ if system.starts_with("app") => crate::applications::main(system),
         "plain" => sum.main(),

@@ -109,6 +109,7 @@ fn every_scenario_passes_and_something_went_over_its_streams() {
             count.fetch_add(1, Ordering::Relaxed);
         }
     });
+
     // Nobody misses a node if all are down at once, or if it was cut off before.
     let [missed, unnoticed] = [missed, unnoticed].map(AtomicUsize::into_inner);
     let is_rare = missed > 9 * unnoticed || !squall_effort::is_full();
@@ -193,6 +194,7 @@ fn a_follower_catches_up_through_a_short_queue() {
         network: (latency: ("1ms", "2ms")),
         faults: [(when: At("500ms"), lasts: "3500ms", what: Cut(Isolate(Node(3))))],
     )"#;
+
     let scenario = Scenario::parse("short-queue.ron", text).expect("a valid scenario");
     let outcome = passed("short-queue", &scenario, 5, false);
     // 6 messages per entry are usual, and nearly 60 with a leader that repeats itself.

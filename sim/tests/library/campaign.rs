@@ -131,10 +131,12 @@ fn a_written_history_gets_the_verdict_of_its_run() {
         );
         linearizability::check(&KvModel, &recorded.history, Limits::default())
     };
+
     let plan = || Arc::new(Plan::draw(&named.name, &named.scenario, 5));
     let good = judge(plan(), &KvSubject, how).expect("valid settings");
     assert_eq!(good.verdict(), Verdict::Pass);
     assert!(matches!(verdict_of_file(&good), Linearizability::Ok(_)));
+
     let bad = judge(plan(), &Forgetful, how).expect("valid settings");
     let failure = bad.failure.as_ref().expect("writes are lost");
     assert_eq!(failure.property, Property::Linearizability);
@@ -146,6 +148,7 @@ fn a_written_history_gets_the_verdict_of_its_run() {
         "{}",
         failure.message
     );
+
     let without = judge(plan(), &KvSubject, How::default())
         .expect("valid settings")
         .outcome
@@ -265,12 +268,14 @@ fn a_machine_that_forgets_writes_is_not_linearizable() {
         (Verdict::Safety, 10, 3)
     );
     assert_eq!(report.failed[0].failure.property, Property::Linearizability);
+
     let expected = brief("expected", r#"expect: Violates("linearizability")"#);
     assert_eq!(
         sweep(&Forgetful, &[expected], 0..3, How::default()).verdict(),
         Verdict::Pass,
         "as its file says"
     );
+
     let other = sweep(
         &Forgetful,
         &[brief("other", r#"expect: Violates("log-matching")"#)],
@@ -312,6 +317,7 @@ fn the_worst_verdict_of_several_scenarios_is_the_campaigns() {
         (Verdict::Liveness, sparse("stalls", "expect: Stalls")),
         (Verdict::Safety, sparse("violates", r#"expect: Violates("log-matching")"#)),
     ];
+
     // Scenarios are added from the mildest to the worst. Each added one decides the verdict, in
     // whatever order they are listed.
     for end in 1..=all.len() {
@@ -367,6 +373,7 @@ fn a_rare_mark_is_searched_for_before_it_counts_as_missing() {
     let searched = Searched::default();
     sweep.run_into(&sums, &KvSubject, &searched).expect("valid settings");
     sweep.search_marks(&sums, &KvSubject, &searched).expect("valid settings");
+
     let report = sums.take(&sweep);
     let ended = |tally: &Tally| (tally.runs / RUNS_FOR_MARKS, tally.verdict);
     let expected =
@@ -397,6 +404,7 @@ fn runs_without_a_core_that_pile_up_by_chance_are_not_vacuous() {
         Sweep { scenarios: &scenarios, jobs: &jobs, workers: 2, how: How::default(), stop: &stop };
     sweep.run_into(&sums, &KvSubject, &()).expect("valid settings");
     sweep.search_marks(&sums, &KvSubject, &()).expect("valid settings");
+
     let report = sums.take(&sweep);
     assert_eq!(
         (report.tallies[0].runs, report.tallies[0].unavailable, report.verdict().code()),
@@ -586,6 +594,7 @@ fn a_planted_bugs_record_is_judged_by_what_the_build_knows() {
     let mut killed = record.clone();
     let more = r#"faults: [(when: At("400ms"), lasts: "100ms", what: Kill(Leader))]"#;
     killed.plan = Plan::draw("killed", &brief("killed", more).scenario, 7);
+
     if cfg!(feature = "mutants") {
         assert_eq!(check(&killed), Ok(()), "nobody is elected any more");
         assert_eq!(replay(&killed).expect("valid").bug, Some("Z01".to_owned()));

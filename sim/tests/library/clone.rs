@@ -82,6 +82,7 @@ fn a_kill_in_a_branch_disturbs_nobody_else() {
         let mut branch = undisturbed.arena().clone();
         let (term, led) = leader(&branch).expect("a leader after two calm seconds");
         assert!(branch.kill(led, &mut ()));
+
         let branched_at = (branch.hash(), branch.events());
         assert_ne!(branched_at.0, undisturbed.arena().hash(), "the kill is an event");
         for until_ns in (2 * SECOND_NS..5 * SECOND_NS).step_by(50_000_000) {
@@ -90,6 +91,7 @@ fn a_kill_in_a_branch_disturbs_nobody_else() {
                 branch.step(&mut ());
             }
         }
+
         let (new_term, leads) = leader(&branch).expect("the others elect a leader");
         assert!(new_term > term && leads != led, "seed {seed}: {leads} leads in term {new_term}");
         assert_eq!(leader(undisturbed.arena()), Some((term, led)), "seed {seed}");
@@ -108,11 +110,13 @@ fn a_power_loss_in_the_original_spares_its_clone() {
         assert!(struck.power_loss(NodeId(node), &mut ()));
         assert!(struck.start(NodeId(node), &mut ()));
     }
+
     for world in [&mut struck, &mut spared, &mut twin] {
         while world.next_at().is_some_and(|at_ns| at_ns < 4 * SECOND_NS) {
             world.step(&mut ());
         }
     }
+
     assert_eq!((spared.hash(), spared.events()), (twin.hash(), twin.events()));
     assert_ne!(struck.hash(), spared.hash());
     let log =

@@ -338,6 +338,7 @@ mod sound {
                 session_answers_max: answers,
                 log_cache_bytes_max: Range { low: 0, high: 512 * (entries.low - 1) },
             };
+
             let election_timeout = Range { low: Nanos::ms(min), high: Nanos::ms(min + more) };
             Engine {
                 election_timeout,
@@ -431,6 +432,7 @@ mod sound {
             let plan = Arc::new(Plan::draw("generated", &scenario, seed));
             let judged = judge(Arc::clone(&plan), &KvSubject, How { twice: true, ..How::default() })
                 .expect("valid settings");
+
             // Up to 48 operations may overlap on one key, and no search judges every such history.
             // Another case takes its place.
             prop_assume!(judged.verdict() != Verdict::GaveUp);
@@ -443,6 +445,7 @@ mod sound {
                 "{:?}",
                 said
             );
+
             let outcome = judged.outcome.expect("no panic");
             let again = run(&plan, How::default());
             prop_assert_eq!(
@@ -450,6 +453,7 @@ mod sound {
                 (outcome.hash, &outcome.blocks, outcome.events)
             );
             prop_assert_eq!((again.marks, again.faults), (outcome.marks, outcome.faults));
+
             if judged.failure.is_none() {
                 let unwatched = run(&plan, unwatched());
                 prop_assert_eq!(
@@ -481,12 +485,14 @@ mod planted {
         assert_eq!((judged.verdict(), judged.verdict().code()), (Verdict::Nondeterminism, 13));
         let failure = judged.failure.expect("a failure");
         assert_eq!(failure.property, Property::Nondeterminism);
+
         let message = failure.message;
         assert!(
             message.starts_with("two runs of one seed differ at event ")
                 && message.contains(": first "),
             "{message}"
         );
+
         let (first, second) = message
             .split_once(": first ")
             .and_then(|(_, both)| both.split_once(", then "))

@@ -151,11 +151,13 @@ fn runs_without_a_core_are_counted_apart_and_too_many_of_them_are_vacuous() {
     let tally = &few.tallies[0];
     assert_eq!((tally.runs, tally.passed, tally.unavailable, few.failed.len()), (3, 0, 3, 0));
     assert_eq!((few.verdict(), few.verdict().code()), (Verdict::Unavailable, 0));
+
     let many = sweep(dead(&[1, 2], ""), RUNS_FOR_MARKS);
     assert_eq!(
         (many.verdict(), many.verdict().code(), many.failed.len()),
         (Verdict::Vacuous, 15, 0)
     );
+
     let expected = sweep(dead(&[1, 2], "expect: Unavailable"), RUNS_FOR_MARKS);
     assert_eq!((expected.verdict(), expected.tallies[0].passed), (Verdict::Pass, RUNS_FOR_MARKS));
     let wrong = sweep(dead(&[1], "expect: Unavailable"), 2);
@@ -286,6 +288,7 @@ fn an_outage_ends_a_run_before_the_healing() {
         &mut (),
     )
     .expect("valid settings");
+
     let outcome = run.finish(&mut ());
     let violation = outcome.violation.expect("no write is answered");
     assert!(
@@ -316,6 +319,7 @@ fn no_answer_is_demanded_without_a_healthy_quorum() {
         "Link(from: All, to: All, loss_ppm: 950_000)",
         "Messages(from: Leader, to: Others, kinds: [\"append\"], loss_ppm: 1_000_000)",
     ];
+
     for what in faults {
         assert!(
             !has_outage(

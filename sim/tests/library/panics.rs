@@ -155,24 +155,29 @@ fn a_panic_is_recorded_with_its_seed_and_the_other_runs_go_on() {
         "{failed:?} {dreadful:?}"
     );
     assert_eq!((report.verdict(), report.verdict().code()), (Verdict::Panic, 12));
+
     for tally in &report.tallies {
         assert_eq!(tally.runs, 10, "the other runs go on");
         assert_eq!(tally.verdict, Some(Verdict::Panic));
     }
+
     assert_eq!(report.tallies[0].passed, 10 - failed.len() as u64);
     assert!(report.tallies[0].operations > 0, "of those that passed");
     let first = &report.failed[0];
     assert_eq!(first.failure.property, Property::Panic);
+
     let message = &first.failure.message;
     assert!(
         message.starts_with("not that value at ") && message.contains("panics.rs:"),
         "{message}"
     );
+
     let last = first.judged.last_events.last();
     assert!(
         last.is_some_and(|event| event.contains("n1 <- n") && event.contains(" appended")),
         "what led there is kept: {last:?}"
     );
+
     let record = Record::of(&first.judged, None).expect("a failure has a record");
     assert_eq!((record.property.as_str(), record.plan.seed), ("panic", failed[0]));
     assert_eq!(Record::parse("panic.ron", &record.to_ron()).as_ref(), Ok(&record));

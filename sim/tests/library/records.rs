@@ -51,6 +51,7 @@ fn decision() -> impl Strategy<Value = Decision> {
         last_index,
         occurrence,
     });
+
     let message =
         (name, any::<bool>(), any::<bool>(), prop::option::of(any::<u64>()), any::<u64>());
     prop_oneof![
@@ -283,6 +284,7 @@ fn a_record_of_a_release_that_knew_fewer_fields_is_not_edited() {
         "log_cache_bytes_max",
         "forwards_max",
     ];
+
     let mut then = today.clone();
     for field in later {
         let at = then.find(&format!("{field}: ")).unwrap();
@@ -290,6 +292,7 @@ fn a_record_of_a_release_that_knew_fewer_fields_is_not_edited() {
         // The last field of a list has its comma before it.
         let range = if then[end..].starts_with(',') { at..end + 2 } else { at - 2..end };
         then.replace_range(range, "");
+
         let indented = |plan: &str| plan.trim_end().replace('\n', "\n    ");
         let text = record
             .to_ron()
@@ -301,11 +304,13 @@ fn a_record_of_a_release_that_knew_fewer_fields_is_not_edited() {
             !Record::parse("again.ron", &read.to_ron()).unwrap().is_edited(),
             "written again by this release"
         );
+
         let edited = text.replacen("nodes: ", "nodes:  /* as many */ ", 1);
         assert!(
             !Record::parse("layout.ron", &edited).unwrap().is_edited(),
             "without {field}, and with a comment"
         );
+
         let edited = text.replacen("heartbeat: \"50ms\"", "heartbeat: \"51ms\"", 1);
         assert!(
             edited != text && Record::parse("edited.ron", &edited).unwrap().is_edited(),

@@ -62,6 +62,7 @@ fn each_has_time_for_clients_around_its_faults() {
         for group in &mut scenario.clients {
             group.load = Load::Closed { think: Range::fixed(scenario.safety) };
         }
+
         for seed in 0..squall_effort::pick(2, 20) {
             let plan = Plan::draw(&source.name, &scenario, seed);
             assert!(
@@ -69,6 +70,7 @@ fn each_has_time_for_clients_around_its_faults() {
                 "{}",
                 source.name
             );
+
             for fault in plan.faults.iter().filter(|_| !source.name.starts_with("handles/")) {
                 let start = match fault.when {
                     When::At(at) => at,
@@ -76,6 +78,7 @@ fn each_has_time_for_clients_around_its_faults() {
                 };
                 assert!(start >= Nanos::ms(1_000), "{} seed {seed}: {fault:?}", source.name);
             }
+
             // A swarm may leave all kinds out.
             if !scenario.swarm
                 && !["busy-disk", "calm", "lossy-network", "slow-commands", "weather"]
@@ -370,6 +373,7 @@ proptest! {
             }
             _ => Trigger::Between(Nanos::ms(ms / 2), Nanos::ms(ms / 2 + span)),
         };
+
         let permanent = fault.permanent && !fault.what.is_instant();
         let lasts = (!fault.what.is_instant() && !permanent)
             .then_some(Range { low: Nanos::ms(1), high: Nanos::ms(span) });

@@ -28,6 +28,7 @@ fn every_value_is_picked_and_nothing_between() {
         (scenario.nodes, scenario.clients[0].keys),
         (Range { low: 2, high: 7 }, Range { low: 1, high: 9 })
     );
+
     let mut seen = [const { BTreeSet::new() }; 4];
     let mut pairs = BTreeSet::new();
     for plan in plans(&scenario) {
@@ -43,6 +44,7 @@ fn every_value_is_picked_and_nothing_between() {
         };
         pairs.insert((most(0), most(1)));
     }
+
     let ms = |ms| Nanos::ms(ms).0;
     let wanted = [vec![2, 4, 7], vec![ms(100), ms(1_000)], vec![0, 1], vec![ms(100), ms(1_000)]];
     assert_eq!(seen.map(|seen| seen.into_iter().collect::<Vec<_>>()), wanted);
@@ -144,6 +146,7 @@ fn a_range_that_may_mean_two_values_is_refused_with_both_readings() {
         );
         assert!(error.expected.contains(readings), "{}", error.expected);
     }
+
     for written in ["(2, 4)", "Between(2, 4)", "( 2, // two\n 4 )"] {
         assert_eq!(
             scenario(&format!("nodes: {written}, clients: [Kv()]")).nodes,

@@ -262,6 +262,7 @@ fn files_that_are_no_text_are_refused() {
     let bad = folder.join("scenario-files");
     std::fs::create_dir_all(bad.join("empty")).unwrap();
     std::fs::write(bad.join("latin1.ron"), b"// \xc3\xa4\n// Unwetter \xfcber\n").unwrap();
+
     let shown = |path: &std::path::Path| {
         squall_sim::scenario::load(&path.display().to_string()).unwrap_err().to_string()
     };
@@ -280,6 +281,7 @@ fn files_that_are_no_text_are_refused() {
              in it"
         )
     );
+
     assert_eq!(
         shown(&bad.join("none.ron")),
         format!(
@@ -333,6 +335,7 @@ proptest! {
                 _ => text.truncate(at.max(1)),
             }
         }
+
         let text: String = text.into_iter().collect();
         if let Err(error) = Scenario::parse("damaged.ron", &text) {
             prop_assert!(error.line <= text.lines().count() + 1, "{error}");

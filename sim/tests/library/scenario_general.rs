@@ -29,6 +29,7 @@ fn its_plans_are_valid_and_have_every_row_of_the_tables() {
             }
         }
     }
+
     assert_eq!(
         (kinds, events),
         (What::bare_kinds().chain(["light_snapshots"]).collect(), Event::ALL.into())
@@ -45,6 +46,7 @@ fn a_file_keeps_the_settings_that_it_names() {
             &format!("Scenario(nodes: 3, safety: \"2s\", clients: [Kv()],\nengine: {engine})"),
         )
     };
+
     for written in [
         "Anything(witnesses: 1)",
         "Anything(witnesses: 1,)",
@@ -57,6 +59,7 @@ fn a_file_keeps_the_settings_that_it_names() {
             "{written}"
         );
     }
+
     assert_eq!(parse("Anything()").unwrap().engine, parse("Anything").unwrap().engine);
     let error = parse("Anything(witneses: 1)").unwrap_err();
     assert_eq!((error.line, error.column), (2, 18), "{error}");

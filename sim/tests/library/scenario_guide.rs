@@ -140,6 +140,7 @@ fn tables_list_the_fields_of_the_schema() {
         ("| mark |", Mark::ALL.iter().map(|mark| mark.name().to_owned()).collect()),
         ("| property |", Property::ALL.iter().map(|(name, _)| (*name).to_owned()).collect()),
     ];
+
     for (heading, fields) in schema {
         assert_eq!(first_column(heading), fields, "{heading}");
     }
@@ -183,6 +184,7 @@ fn every_field_has_an_example() {
     ] {
         fields.extend(names::<What>(text));
     }
+
     for text in ["Split(zz: 1)", "OneWay(zz: 1)"] {
         fields.extend(names::<Cut>(text));
     }
@@ -191,6 +193,7 @@ fn every_field_has_an_example() {
     }
     fields.extend(names::<When>("On(zz: 1)"));
     fields.extend(names::<When>("DiskOp(zz: 1)"));
+
     for of in [
         names::<Scenario>,
         names::<Engine>,
@@ -201,12 +204,14 @@ fn every_field_has_an_example() {
     ] {
         fields.extend(of("(zz: 1)"));
     }
+
     for of in [names::<Disk>, names::<Clock>, names::<Fault>] {
         fields.extend(of("(zz: 1)"));
     }
     let missing: Vec<_> =
         fields.iter().filter(|field| !examples.contains(&format!("{field}: "))).collect();
     assert_eq!(missing, Vec::<&String>::new());
+
     for name in names::<What>("Zz").union(&names::<Cut>("Zz")) {
         assert!(examples.contains(&format!("{name}(")), "{name}");
     }
@@ -226,6 +231,7 @@ fn every_field_with_a_range_takes_choices_and_no_list() {
         ("## `Fault`", "faults: [(when: At(\"1s\"), what: Kill(Any), ", ")]"),
         ("The fields of `On`", "faults: [(what: Kill(Any), when: On(event: Append, ", "))]"),
     ];
+
     let mut fields = 0;
     for (heading, before, behind) in sections {
         let takes_range = |row: &&Vec<String>| {
@@ -243,6 +249,7 @@ fn every_field_with_a_range_takes_choices_and_no_list() {
                     .map(|error| error.to_string())
                     .unwrap_or_default()
             };
+
             // A list of the right kind of values is refused with the accepted forms.
             let kinds = ["1, 2", "\"150ms\", \"300ms\"", "false, true"];
             let takes = |values: &&&str| {
@@ -256,6 +263,7 @@ fn every_field_with_a_range_takes_choices_and_no_list() {
                 refusal.contains(&format!("found `[{values}]`")) && refusal.contains("or OneOf("),
                 "{field}: {refusal}"
             );
+
             let chosen = said(&format!("OneOf({values})"));
             assert!(!chosen.contains("OneOf"), "{field}: {chosen}");
             fields += 1;
@@ -279,6 +287,7 @@ fn defaults_are_as_documented() {
             assert_eq!(written, absent, "{heading} {field}");
         }
     }
+
     same::<Scenario>("## `Scenario`", "nodes: 5, safety: \"5s\", clients: [], ");
     same::<Engine>("| setting |", "");
     same::<Limits>("## `Limits`", "");
@@ -288,6 +297,7 @@ fn defaults_are_as_documented() {
     same::<Disk>("## `Disk`", "");
     same::<Clock>("## `Clock`", "who: All, ");
     same::<Fault>("## `Fault`", "when: At(\"1s\"), what: Kill(Any), ");
+
     let counted: When = ron::from_str("On(event: Append)").unwrap();
     let defaults: BTreeMap<_, _> =
         table("The fields of `On`").iter().map(|row| (code(&row[0]), code(&row[2]))).collect();

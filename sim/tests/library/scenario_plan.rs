@@ -91,6 +91,7 @@ fn equal_faults_draw_apart() {
         };
         plan.faults.iter().filter(|fault| of(&fault.id)).map(|fault| fault.when.clone()).collect()
     };
+
     let second = starts("-2");
     assert!(
         !second.is_empty()
@@ -142,6 +143,7 @@ fn occurrences_lie_within_the_phase_and_are_drawn_anew() {
             }
         }
     }
+
     let drawn = starts.len();
     starts.sort_unstable();
     starts.dedup();
@@ -167,6 +169,7 @@ fn each_occurrence_draws_kinds_of_messages_if_there_are_none() {
         pairs += u64::from(kinds.len() == 2);
         kinds.iter().for_each(|kind| *times.get_mut(kind).unwrap() += 1);
     }
+
     assert!((200..300).contains(&pairs), "{pairs} of 500");
     let mean = times.values().sum::<u64>() / times.len() as u64;
     assert!(times.values().all(|times| (mean / 2..mean * 2).contains(times)), "{times:?}");
@@ -246,6 +249,7 @@ fn a_swarm_goes_to_extremes_and_leaves_kinds_out() {
     for nodes in [3, 7] {
         assert!(plans.iter().filter(|plan| plan.nodes == nodes).count() > 10);
     }
+
     assert!(plans.iter().any(|plan| (4..=6).contains(&plan.nodes)));
     for kind in [
         "kill",
@@ -265,6 +269,7 @@ fn a_swarm_goes_to_extremes_and_leaves_kinds_out() {
             .count();
         assert!((5..55).contains(&with), "{kind} in {with} of 60 seeds");
     }
+
     let writes = |plan: &Plan, wanted: fn(&Op) -> bool| {
         plan.clients.iter().flat_map(|c| &c.operations).any(|o| wanted(&o.op))
     };

@@ -16,6 +16,7 @@ fn names_differ_and_those_of_kinds_of_faults_mean_these() {
             .iter()
             .all(|mark| !names.contains(&mark.name()) && !What::KINDS.contains(&mark.name()))
     );
+
     let scenarios: Vec<Scenario> =
         bundled().iter().map(|source| source.scenario().expect("a valid scenario")).collect();
     for what in scenarios.iter().flat_map(|scenario| &scenario.faults).map(|fault| &fault.what) {

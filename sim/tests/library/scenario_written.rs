@@ -52,14 +52,17 @@ fn every_way_to_save_a_file_gives_the_same_scenario() {
         ),
         ("attribute.ron", format!("#![enable(implicit_some)]\n{STORM}").into()),
     ];
+
     let folder = folder("saved");
     for (name, bytes) in &files {
         fs::write(folder.join(name), bytes).expect("a file of our own");
     }
+
     let wanted = Scenario::parse("plain", STORM).expect("a valid scenario");
     assert_eq!(Scenario::parse("marked", &marked).as_ref(), Ok(&wanted), "whoever reads the file");
     let sources = load(&folder.display().to_string()).expect("readable files");
     assert_eq!(sources.len(), files.len());
+
     for source in sources {
         assert_eq!(source.scenario().as_ref(), Ok(&wanted), "{}", source.file);
         assert_eq!(lint(&source.file, &source.text), [], "{}", source.file);
@@ -89,6 +92,7 @@ fn a_short_story_will_do_and_a_missing_one_is_described() {
             .map(|finding| (finding.severity, finding.error.expected))
             .collect::<Vec<_>>()
     };
+
     for comment in [
         "// Leader crash",
         "/// Leader crash.",
@@ -97,6 +101,7 @@ fn a_short_story_will_do_and_a_missing_one_is_described() {
     ] {
         assert_eq!(told(comment), [], "{comment}");
     }
+
     for comment in ["", "//", "// ----", "/* */"] {
         let found = told(comment);
         let [(Severity::Error, expected)] = &found[..] else { panic!("{comment}: {found:?}") };

@@ -40,12 +40,14 @@ fn kinds() -> String {
         ),
         ("check of outages".to_owned(), cells(|kind| kind.row().checks_outages)),
     ];
+
     let checks =
         Property::ALL.map(|it| (it.name(), cells(|kind| kind.row().properties.contains(&it))));
     rows.extend(grouped(
         "checks of",
         checks.into_iter().filter(|(_, row)| *row != cells(|_| false)),
     ));
+
     // A program meets two of the faults of a deployment, which the page says.
     let meets = |kind: SystemKind, it| {
         !kind.row().cannot.contains(&it)
@@ -73,6 +75,7 @@ fn the_pages_have_the_tables_of_the_code() {
         ("fault-model", excuses("why progress may wait", Waives::Progress)),
         ("fault-model", excuses("why the run does not fail", Waives::Check)),
     ];
+
     for (name, table) in tables {
         let path = format!("{}/docs/{name}.md", env!("CARGO_MANIFEST_DIR"));
         let (page, head) = (

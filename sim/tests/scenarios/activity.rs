@@ -94,10 +94,12 @@ pub fn check(plan: Plan) -> Result<(), String> {
             outcome.faults
         ));
     }
+
     activity.faults.iter().try_for_each(|fault| check_around(fault, &activity))?;
     if continues {
         check_end(&activity)?;
     }
+
     let did = outcome
         .violation
         .as_deref()
@@ -117,6 +119,7 @@ fn check_counts(outcome: &Outcome, activity: &Activity) -> Result<(), String> {
             "found {max_in_flight} operations in flight at most, expected {IN_FLIGHT_MIN}"
         ));
     }
+
     let shared = activity.keys.values().filter(|clients| clients.len() >= 2).count();
     if shared < SHARED_KEYS_MIN {
         return Err(format!("found {shared} shared keys, expected {SHARED_KEYS_MIN}"));
@@ -190,6 +193,7 @@ impl Activity {
         else {
             return;
         };
+
         let key = match Operation::decode(bytes) {
             Some(
                 Operation::Get { key }

@@ -46,12 +46,14 @@ fn run(source: &Source) -> Result<(), Failed> {
         how: How::default(),
         stop: &stop,
     };
+
     let sums = Sums::new(sweep.scenarios).keeping_failures();
     sweep.run_bundled(&sums).map_err(|(name, error)| format!("{name}: {error}"))?;
     let report = sums.take(&sweep);
     if let Some((job, said)) = report.panicked.first() {
         return Err(format!("seed {}: {said}", job.seed).into());
     }
+
     if let Some(failed) = report.failed.first() {
         let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../seeds");
         // The program records the failure, shrinks it and tells its story.
@@ -68,6 +70,7 @@ fn run(source: &Source) -> Result<(), Failed> {
         )
         .into());
     }
+
     let tally = &report.tallies[0];
     let missing: Vec<_> = tally.missing(&named.scenario).iter().map(|mark| mark.name()).collect();
     if tally.runs >= RUNS_FOR_MARKS && !missing.is_empty() {
@@ -78,6 +81,7 @@ fn run(source: &Source) -> Result<(), Failed> {
         )
         .into());
     }
+
     if tally.is_rarely_available() {
         return Err(format!(
             "vacuous: {} of {} runs were unavailable",
@@ -85,12 +89,14 @@ fn run(source: &Source) -> Result<(), Failed> {
         )
         .into());
     }
+
     // The faults of handles begin before any client is served, so their activity is not measured.
     if named.scenario.has_handles() {
         return measured_seeds().take(1).try_for_each(|seed| {
             is_alike_unwatched(Plan::draw(&named.name, &named.scenario, seed))
         });
     }
+
     // These spend their time on faults, which `ci/yardstick` shows to find more. So only their sum
     // of operations is measured.
     if ["general", "idle", "long-faults"].contains(&named.name.as_str()) {
@@ -100,6 +106,7 @@ fn run(source: &Source) -> Result<(), Failed> {
             Err("found less than one operation in each run".into())
         };
     }
+
     for seed in measured_seeds() {
         let again = format!("cargo run -- run {} --seed {seed}", named.name);
         let plan = Plan::draw(&named.name, &named.scenario, seed);

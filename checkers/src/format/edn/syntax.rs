@@ -196,6 +196,7 @@ impl<'a> SyntaxReader<'a> {
             self.at += 2;
             forms += 1;
         }
+
         for _ in 0..forms {
             while self.peek().is_some_and(|c| c.is_whitespace() || c == ',') {
                 self.bump();
@@ -278,6 +279,7 @@ impl<'a> SyntaxReader<'a> {
                 Wrong::new("a map with a key without a value", "keys and values in turn").at(place)
             );
         }
+
         let mut forms = forms.into_iter();
         let mut pairs: Vec<(Value, Value)> = Vec::new();
         while let (Some(key), Some(value)) = (forms.next(), forms.next()) {
@@ -317,6 +319,7 @@ impl<'a> SyntaxReader<'a> {
             }
             _ => {}
         }
+
         if self.token().is_empty() {
             return Err(Wrong::new("`#`", "a set or a tagged form").at(place));
         }

@@ -86,6 +86,7 @@ fn data(said: &str) -> Wrong {
             if expected == "u64" { "a whole number, not negative" } else { expected },
         );
     }
+
     if let Some(field) = of("missing field ") {
         return Wrong::new(format!("no field {field}"), "i, c, f, t0 and t1 in each operation");
     }
@@ -94,6 +95,7 @@ fn data(said: &str) -> Wrong {
     {
         return Wrong::new(format!("unknown field {field}"), names);
     }
+
     match of("duplicate field ") {
         Some(field) => Wrong::new(format!("field {field} twice"), "it once"),
         None => Wrong::new(said, "an operation"),

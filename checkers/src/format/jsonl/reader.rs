@@ -86,6 +86,7 @@ fn whole_operations(
         lines,
         keys: BTreeSet::new(),
     };
+
     let (mut last, mut model) = (1, None);
     for object in objects(text) {
         let object = object?;
@@ -117,6 +118,7 @@ fn meta(
     } else {
         None
     };
+
     if let Some(named) = meta.as_ref().and_then(|meta| meta.model.as_ref()) {
         let first = model.get_or_insert_with(|| named.clone());
         if first != named {
@@ -165,11 +167,13 @@ impl LineReader<'_> {
                 format!("`t0`, {}, or later", line.t0.describe()),
             ));
         }
+
         let named = named(self.operations.names(), &line.f)?;
         let key = (line.k != Value::Null).then(|| self.key(&line.k)).transpose()?;
         let asked = Asked { f: named.name, key, a: self.value(line.a), b: self.value(line.b) };
         let place = self.operations.count();
         self.operations.invoke(line.i, line.c, &asked, t0)?;
+
         let answer = line.out.map(|out| self.value(out));
         match (line.fail, t1, &answer) {
             (false, Some(t1), answer) => self.operations.answer(place, answer.as_ref(), t1)?,
@@ -178,6 +182,7 @@ impl LineReader<'_> {
             }
             (has_failed, t1, None) => self.operations.end(place, has_failed, t1.unwrap_or(t0)),
         }
+
         self.witness.push(line.w);
         self.lines.push(number);
         Ok(())
@@ -206,6 +211,7 @@ impl LineReader<'_> {
             );
             return Err(wrong.at(Place::line(last)));
         }
+
         self.keys.clear();
         let (witness, lines) = (std::mem::take(&mut self.witness), std::mem::take(&mut self.lines));
         self.operations.end_run(Beside {
@@ -229,10 +235,12 @@ fn one_after_the_other(operations: &mut dyn Operations, times: &Times) -> Result
         let returned_at =
             if operation.outcome == Outcome::Unknown { 0 } else { operation.returned_at };
         let last = last.or_insert(client, None);
+
         // Of two operations that begin at one time, the one that ends then was the first.
         if returned_at <= invoked_at && last.is_some_and(|(invoked, ..)| invoked == invoked_at) {
             continue;
         }
+
         if let Some((_, returned_at, first)) = last
             .replace((invoked_at, returned_at, line))
             .filter(|(_, returned, _)| invoked_at < *returned)

@@ -37,6 +37,7 @@ fn lines(
         witness.is_empty() || witness.len() == operations.len(),
         "one place for each operation, known or not"
     );
+
     let unknown =
         operations.iter().filter(|operation| operation.outcome == Outcome::Unknown).count();
     let absent = if empty_is_absent { ",\"absent\":\"null\"" } else { "" };
@@ -49,6 +50,7 @@ fn lines(
             operations.len()
         ),
     );
+
     let mut sorted: Vec<usize> = (0..operations.len()).collect();
     let rank =
         |at: usize| (operations[at].invoked_at, operations[at].returned_at, operations[at].id);
@@ -70,6 +72,7 @@ fn operation(out: &mut String, empty_is_absent: bool, operation: Spelled, witnes
         }
     }
     field(&mut text, "t0", &Value::Int(invoked_at.into()));
+
     let returned = outcome != Outcome::Unknown;
     field(&mut text, "t1", &if returned { Value::Int(returned_at.into()) } else { Value::Null });
     match outcome {
@@ -77,6 +80,7 @@ fn operation(out: &mut String, empty_is_absent: bool, operation: Spelled, witnes
         Outcome::Fail => field(&mut text, "fail", &Value::Bool(true)),
         Outcome::Ok(None) | Outcome::Unknown => {}
     }
+
     if let Some(place) = witness {
         field(&mut text, "w", &Value::Int(place.into()));
     }

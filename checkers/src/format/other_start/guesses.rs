@@ -35,6 +35,7 @@ pub(super) fn of(model: &str, operations: &[Spelled]) -> Vec<Value> {
             .chain([Value::Bool(true)])
             .collect(),
     };
+
     let mut seen = ByValue::new();
     guesses
         .iter()
@@ -133,6 +134,7 @@ fn elements(operations: &[&Spelled]) -> Value {
     {
         added_at.entry(&add.input.a).or_insert(add.invoked_at);
     }
+
     let mut elements = ByValue::new();
     for operation in operations {
         let found = match (operation.input.f, answer(operation)) {
@@ -158,6 +160,7 @@ fn queues(operations: &[&Spelled]) -> Vec<Value> {
         operations.iter().filter_map(|one| Some((one.returned_at, answer(one)?))).collect();
     dequeues.retain(|(_, value)| **value != Value::Null);
     sort::by(&mut dequeues, Ord::cmp);
+
     let mut enqueues =
         operations.iter().filter(|operation| operation.input.f == "enqueue").peekable();
     let (mut waiting, mut foreign) = (ByValue::new(), Vec::new());
@@ -170,6 +173,7 @@ fn queues(operations: &[&Spelled]) -> Vec<Value> {
             _ => foreign.push((*value).clone()),
         }
     }
+
     let first =
         |length: usize| dequeues[..length].iter().map(|(_, value)| (*value).clone()).collect();
     let longer = (foreign.len().max(1)..=dequeues.len()).take(4).map(first);

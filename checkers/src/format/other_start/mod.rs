@@ -43,6 +43,7 @@ pub(super) fn find(
         });
         known.is_ok() && matches!(verdict, Some(Verdict::Ok(_)))
     };
+
     let empty = OtherStart { model: model.to_owned(), initial: None };
     let mut states = Vec::new();
     for operations in all_keys() {
@@ -54,6 +55,7 @@ pub(super) fn find(
             states.push((Value::Text(operations.first()?.input.key()), state));
         }
     }
+
     let Some((_, first)) = states.first() else { return Some(empty) };
     let same = for_all_keys(model, first);
     let model = if is_register(model) { "kv" } else { model };
@@ -97,6 +99,7 @@ fn judge(
             outcome => model.end(place, *outcome == Outcome::Fail, operation.returned_at),
         }
     }
+
     model.seal().ok()?;
     let history = model.history(0);
     check_keys(&*history, &history.by_key(), &|rank| rank, None, limits, &mut |_| {})

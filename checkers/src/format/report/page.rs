@@ -97,6 +97,7 @@ impl<'a> HistoryJson<'a> {
                 explanation,
             })
         });
+
         let mut orders: Vec<_> =
             judged.orders.iter().map(|(key, order)| (*key, places.of(order))).collect();
         if let Some((why, order)) = judged.why.and_then(|(why, _)| Some((why, why.order.as_ref()?)))
@@ -107,6 +108,7 @@ impl<'a> HistoryJson<'a> {
                 (why.key, places.of(order)),
             );
         }
+
         Self {
             file: printable(judged.file),
             model: judged.model,
@@ -130,6 +132,7 @@ fn row(run: &dyn UntypedRun, place: usize, base: u64) -> Row {
         Outcome::Fail => 1,
         Outcome::Unknown => 2,
     };
+
     // The model treats a failed operation as an unknown one.
     let call = run.call(place);
     let asked = call.strip_suffix("-> unknown").filter(|_| operation.outcome == Outcome::Fail);

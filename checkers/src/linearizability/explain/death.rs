@@ -51,6 +51,7 @@ pub(super) fn situation(prefix: &Prefix<'_>, limits: Limits<'_>) -> Situation {
     if partition.pending_max() > super::super::PENDING_MAX {
         return Situation::default();
     }
+
     for event in before {
         match *event {
             Event::Invoke(index) => {
@@ -68,6 +69,7 @@ pub(super) fn situation(prefix: &Prefix<'_>, limits: Limits<'_>) -> Situation {
             }
         }
     }
+
     let steps = frontier.steps.as_ref().expect("it was asked for");
     let pending = |index: u32| pending(&*machine, partition, &numbers, index);
     let order = |step: u32| -> Vec<u64> {

@@ -217,6 +217,7 @@ pub(crate) fn explain_key(
     if death.states.is_empty() {
         death.states.extend(order.as_ref().and_then(|(_, reached)| reached.clone()));
     }
+
     let core = conflict::find(&prefix, limits);
     let id = |place: &usize| prefix.operation(*place).id;
     let skipped = core.places.len().saturating_sub(ANSWERS_MAX);

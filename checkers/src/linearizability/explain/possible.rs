@@ -130,6 +130,7 @@ impl<'a> Prefix<'a> {
                 return None;
             }
         };
+
         *spent = spent.saturating_add(
             meter.spent() + object.partition().events.len() as u64 / EVENTS_PER_CONFIGURATION,
         );
@@ -146,6 +147,7 @@ impl<'a> Prefix<'a> {
                 *part = Part::Absent;
             }
         }
+
         if let Some(seen) = self.seen_values(&parts) {
             for (place, part) in
                 parts.iter_mut().enumerate().filter(|(_, part)| **part == Part::Optional)
@@ -174,6 +176,7 @@ impl<'a> Prefix<'a> {
                 (Access::Read(_), _) => {}
             }
         }
+
         loop {
             let before = seen.len();
             swaps.retain(|(expected, new)| {

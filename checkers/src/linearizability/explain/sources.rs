@@ -86,6 +86,7 @@ fn together(prefix: &Prefix<'_>, place: usize, limits: Limits<'_>) -> (Vec<usize
         Some(true) => {}
         is_impossible => return (Vec::new(), is_impossible.is_some()),
     }
+
     let mut search = Search::new(suffices, limits);
     let mut needed = Vec::new();
     search.minimize(&mut needed, candidates);

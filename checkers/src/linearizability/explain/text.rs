@@ -102,6 +102,7 @@ impl Teller<'_> {
         };
         let line = self.lines.get(place).map(|line| format!(" in line {line}")).unwrap_or_default();
         let mut call = cut(&call, CALL_SHOWN);
+
         // The model describes a failed operation like one of unknown outcome.
         if let (Outcome::Fail, Some(asked)) = (&operation.outcome, call.strip_suffix("-> unknown"))
         {
@@ -128,11 +129,13 @@ impl Teller<'_> {
                  ({minimal}):"
             ),
         });
+
         // The last ones are the closest to the death.
         let hidden = core.len().saturating_sub(CORE_SHOWN);
         if 0 < hidden {
             lines.push(format!("    {hidden} earlier ones"));
         }
+
         let shown = &core[hidden..];
         lines.extend(shown.iter().map(|id| format!("  - {}", self.operation(*id))));
         if !shown.contains(&explanation.operation) {

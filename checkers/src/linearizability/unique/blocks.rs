@@ -73,6 +73,7 @@ impl Blocks {
             is_needed: vec![false; nodes],
             needed: 0,
         };
+
         for (operation, call) in (0..).zip(&calls.calls) {
             if calls.spans[operation as usize].returned <= end {
                 blocks.note(calls, end, operation, *call)?;
@@ -109,6 +110,7 @@ impl Blocks {
             if std::mem::replace(&mut self.is_needed[node as usize], true) {
                 return Some(());
             }
+
             self.needed += 1;
             if node == calls.initial {
                 return Some(());
@@ -136,6 +138,7 @@ impl Blocks {
         if self.is_needed[calls.initial as usize] {
             followed += self.follow(calls, end, calls.initial)?;
         }
+
         for (piece, writer) in (0..).zip(&calls.writers) {
             let is_write = matches!(calls.calls[*writer as usize], Call::Write(_));
             let span = calls.spans[*writer as usize];
@@ -191,6 +194,7 @@ impl Blocks {
         {
             return None;
         }
+
         // A zone that ends where another block begins comes first, because it began earlier.
         sort::by_number(&mut self.blocks, |block| {
             2 * u64::from(block.begins(&zones)) + u64::from(!block.is_forward())
@@ -216,6 +220,7 @@ impl Blocks {
             .iter()
             .position(|block| until < block.last_invocation)
             .unwrap_or(self.blocks.len());
+
         if let Some(place) = self.movable_from_before(late, unexpected) {
             self.blocks[place..late].rotate_left(1);
         } else if let Some(place) = self.movable_from_behind(calls, late, until, unexpected) {

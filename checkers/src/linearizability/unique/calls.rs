@@ -63,6 +63,7 @@ impl Calls {
         {
             return None;
         }
+
         // In the order of returns, so that of two operations that contradict each other the later
         // one is blamed.
         let mut calls = vec![Call::Refused(NONE); accesses.len()];
@@ -72,11 +73,13 @@ impl Calls {
                 calls[*index as usize] = builder.call(accesses[*index as usize])?;
             }
         }
+
         for (index, op) in partition.ops.iter().enumerate() {
             if op.returned == NEVER {
                 calls[index] = builder.call(accesses[index])?;
             }
         }
+
         let initial = builder.initial_node();
         let span =
             |op: &Op| Span { invoked: op.invoked + 1, returned: op.returned.saturating_add(1) };
@@ -170,6 +173,7 @@ impl<'a> Builder<'a> {
         if !self.has_appends {
             return self.pieces.whole(value);
         }
+
         let initial = self.initial_node();
         let mut node = initial;
         let is_first = |node| node == initial;

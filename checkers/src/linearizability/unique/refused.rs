@@ -50,6 +50,7 @@ fn place(
         if end < span.returned {
             continue;
         }
+
         if matches!(event, Event::Return(_)) {
             // Operations that are invoked from now on come later.
             overtaken = if mutant!(RefusedOvertake) {
@@ -59,6 +60,7 @@ fn place(
             };
             continue;
         }
+
         while gaps.first_return_after[earliest] < span.invoked {
             earliest += 1;
         }

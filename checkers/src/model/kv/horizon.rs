@@ -38,6 +38,7 @@ impl Horizon {
                 _ => false,
             };
         }
+
         // A compare-and-set of unknown outcome distinguishes its expected value from others only as
         // long as its new value matters. Another compare-and-set may expect that one in turn.
         loop {

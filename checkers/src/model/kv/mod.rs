@@ -300,6 +300,7 @@ mod tests {
                 value: value.clone(),
             }));
         }
+
         let mut outputs = vec![
             None,
             Some(Output::Done),
@@ -307,6 +308,7 @@ mod tests {
             Some(Output::Changed(true)),
         ];
         outputs.extend(maybe.iter().map(|value| Some(Output::Value(value.clone()))));
+
         for state in
             [Value::Absent, Value::Unobserved, Value::Present(a.clone()), Value::Present(b.clone())]
         {

@@ -113,6 +113,7 @@ fn draw_by<O: Drawn>(
     let clients = if count <= 7 { 7 } else { 4 };
     let span = random.pick(&[3, 2 * count, 4 * count]);
     let mut free_at = [0; 7];
+
     // Each operation is inserted at its place, because a sort would be compiled again for each
     // object.
     let mut drawn: Vec<(u64, OpOf<O>)> = Vec::new();
@@ -120,6 +121,7 @@ fn draw_by<O: Drawn>(
         let one = draw_one::<O>(random, id, span, &mut free_at[index(id % clients)], input);
         drawn.insert(drawn.partition_point(|(point, _)| *point <= one.0), one);
     }
+
     let mut states: [O::State; 2] = Default::default();
     for (point, operation) in &mut drawn {
         if operation.outcome == Outcome::Fail || *point == u64::MAX {
@@ -135,6 +137,7 @@ fn draw_by<O: Drawn>(
             *output = answer;
         }
     }
+
     let mut operations: Vec<_> = drawn.into_iter().map(|(_, operation)| operation).collect();
     for _ in 0..random.pick(&[0, 2, 3]) {
         let operation = &mut operations[index(random.below(count))];

@@ -55,6 +55,7 @@ impl Cluster {
                     node.store().wl().set_conf_state(members);
                 }
             }
+
             node.advance_apply();
             for message in messages.into_iter().flatten().chain(light.take_messages()) {
                 if is_held(&message) { held.push(message) } else { self.deliver(message) }
@@ -280,6 +281,7 @@ fn r10_the_only_voter_sends_entries_before_its_term_is_durable_and_its_learner_c
     };
     let (mut crashing, mut cluster) =
         (node(1), Cluster { nodes: vec![node(1), node(2)], reads: Vec::new() });
+
     // No write of this process becomes durable. It sends only the messages that need not wait for
     // one.
     crashing.campaign().unwrap();
@@ -291,6 +293,7 @@ fn r10_the_only_voter_sends_entries_before_its_term_is_durable_and_its_learner_c
         crashing.advance_append_async(ready);
         cluster.settle(|_| true).into_iter().for_each(|answer| crashing.step(answer).unwrap());
     }
+
     cluster.node(1).campaign().unwrap();
     cluster.propose(1, |_| false);
     let second = |node: &RawNode<MemStorage>| {

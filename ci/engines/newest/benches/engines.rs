@@ -86,6 +86,7 @@ fn main() {
                 seed,
             ))
         };
+
         for ((name, run), sums) in engines.iter().zip(&mut all) {
             let (outcome, took_ns, meter) = run(&plan(WRITES, seed));
             sums.rates.push(outcome.commits * 1_000_000_000 / took_ns);
@@ -103,6 +104,7 @@ fn main() {
             }
         }
     }
+
     println!(
         "engine     commits/run  commits/CPU s  messages/commit  bytes/commit  ms without a leader \
          (median, 99 %, most)"

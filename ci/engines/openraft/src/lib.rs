@@ -91,6 +91,7 @@ impl Protocol for Node {
             tasks: Tasks::new(io),
         };
         node.recover(&records, io);
+
         let new = Raft::new(
             io.me(),
             config(io).into(),
@@ -98,6 +99,7 @@ impl Protocol for Node {
             node.storage.clone(),
             node.storage.clone(),
         );
+
         let (cell, voters) = (Rc::clone(&node.raft), BTreeSet::from_iter(io.ids().iter().copied()));
         node.tasks.spawn(async move {
             match new.await {
@@ -230,6 +232,7 @@ fn config(io: &Io<'_, Node>) -> Config {
     // The defaults come from a parser of arguments, which is slow.
     static DEFAULTS: LazyLock<Config> = LazyLock::new(Config::default);
     let (settings, ms) = (io.settings(), |ns: u64| ns.div_ceil(1_000_000));
+
     // The heartbeat interval is also the timeout of an append, so it must be well above a round
     // trip.
     let heartbeat_interval = ms(settings.heartbeat.0).max(2 * io.round_trip().as_millis() as u64);

@@ -123,6 +123,7 @@ impl RaftLogStorage<Types> for Storage {
                     .filter(|(index, _)| *index > 0),
             )
         });
+
         let written = self.change(Record::Append(entries));
         io(|io| ids.iter().for_each(|&(index, term)| io.raft().appended(index, term)));
         if has_members {

@@ -95,6 +95,7 @@ impl Protocol for Node {
             batch_append: io.switch("batch_append"),
             ..Config::default()
         };
+
         io.raft().recovered(storage.hard.term, storage.last().0, storage.last().1);
         let raw = RawNode::new(&config, storage, &slog::Logger::root(slog::Discard, slog::o!()))
             .expect("valid settings");
@@ -112,6 +113,7 @@ impl Protocol for Node {
             asked_reads: BTreeMap::new(),
             reads: Vec::new(),
         };
+
         node.restored(io);
         node.report_members(io);
         node.advance(io);
@@ -201,6 +203,7 @@ impl Node {
         }
         self.raw.raft.set_randomized_election_timeout(self.election_ticks);
         self.raw.tick();
+
         for to in self.sent_snapshots.drain(..) {
             // A transport that has timed out does not know whether the snapshot has arrived.
             self.raw.report_snapshot(
@@ -212,6 +215,7 @@ impl Node {
                 },
             );
         }
+
         if io.random().is_multiple_of(32) {
             self.stop_if_removed();
         }
@@ -259,6 +263,7 @@ impl fmt::Debug for Node {
             log.last_term(),
             log.last_index()
         )?;
+
         write!(
             f,
             ", commit {}, applied {}, {:?}",
@@ -266,6 +271,7 @@ impl fmt::Debug for Node {
             log.applied,
             self.raw.store().members
         )?;
+
         let mut followers = raft.prs().iter().filter(|_| self.leads());
         followers.try_for_each(|(id, known)| {
             write!(f, "; {id} {:?} {}..{}", known.state, known.matched, known.next_idx)

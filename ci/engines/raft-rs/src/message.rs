@@ -41,11 +41,13 @@ impl fmt::Debug for Letter {
             (" snapshot ", message.get_snapshot().get_metadata().index),
             (" reject ", message.reject.into()),
         ];
+
         write!(f, "{:?}", message.msg_type)?;
         fields
             .iter()
             .filter(|(_, value)| *value > 0)
             .try_for_each(|(name, value)| write!(f, "{name}{value}"))?;
+
         let is_read =
             matches!(message.msg_type, MessageType::MsgReadIndex | MessageType::MsgReadIndexResp);
         let context = if is_read { &message.entries[0].data } else { &message.context };

@@ -56,15 +56,18 @@ impl Node {
                 self.asked_reads.remove(&read.request_ctx).map(|request| (read.index, request)),
             );
         }
+
         if let Some(hard) = ready.hs() {
             self.raw.mut_store().hard = hard.clone();
         }
+
         // The commit index must be durable before an entry has a lasting effect. Only a membership
         // change has one.
         let has_change = ready
             .committed_entries()
             .iter()
             .any(|entry| entry.entry_type != EntryType::EntryNormal);
+
         if ready.must_sync() || has_change {
             self.write(
                 snapshot.as_ref().map(|snapshot| (snapshot, WHOLE_LOG)),
@@ -72,15 +75,18 @@ impl Node {
                 io,
             );
         }
+
         if let Some(snapshot) = snapshot {
             // raft-rs has the snapshot's members already, so older changes must not be applied any
             // more.
             (self.jobs, self.job_ends_at) = ([(number, Job::Restore(snapshot))].into(), None);
         }
+
         let waits_for = if has_change { number } else { 0 };
         self.jobs.extend(
             ready.take_committed_entries().into_iter().map(|entry| (waits_for, Job::Apply(entry))),
         );
+
         let messages = ready.take_persisted_messages();
         self.raw.advance_append_async(ready);
         if let Some(newest) = self.unwritten.back_mut() {
@@ -139,6 +145,7 @@ impl Node {
                 self.restored(io);
             }
         }
+
         let applied = self.raw.store().applied;
         self.job_ends_at = None;
         self.raw.advance_apply_to(applied);

@@ -51,6 +51,7 @@ impl Storage {
                     .collect(),
             );
         }
+
         if let Some(snapshot) = newest {
             storage.restore(&snapshot);
         }

@@ -67,6 +67,7 @@ impl Both {
                 self.events.extend(same_events(&mut watches, revision).await?);
             }
         }
+
         let kinds = [
             "txn: then",
             "txn: else",
@@ -165,6 +166,7 @@ impl Both {
         {
             return Ok(());
         }
+
         let mut watches = self.watch(&keys, from, with_previous).await?;
         let mut items = self.events.iter().filter_map(|event| event.item.as_ref());
         if from.0 < self.draw.compacted {

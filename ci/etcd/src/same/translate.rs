@@ -110,6 +110,7 @@ pub fn our_answer(done: &Committed) -> TxnResponse {
         Outcome::Count(count) => range(&[], false, *count),
         other => panic!("found {other:?}, expected the outcome of an operation that is drawn"),
     };
+
     let header = Some(Header { member: 0, revision: done.revision.0 });
     TxnResponse {
         header,

@@ -19,6 +19,7 @@ pub fn print(rows: &Rows) {
             row.unit,
             measured[0].samples.len()
         );
+
         for contender in measured {
             let (low, figure, high) = contender.figures();
             let mut counted = vec![format!("{} messages", contender.messages())];
@@ -32,6 +33,7 @@ pub fn print(rows: &Rows) {
                 contender.name, row.per
             );
         }
+
         for contender in measured.iter().filter(|contender| !contender.is_peer) {
             for peer in measured.iter().filter(|peer| peer.is_peer) {
                 println!(

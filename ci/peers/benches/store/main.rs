@@ -44,6 +44,7 @@ fn main() {
     let contenders =
         [squall::contender(), limits[0], limits[1], peer::contender(), peer::uncompressed()];
     rows::appends(&folder, &contenders, if is_long { 15 } else { 5 }, &wanted);
+
     let rounds = if is_long { 9 } else { 3 };
     let recoverers =
         [recovery::squall(), recovery::dry_run(), recovery::reading(), peer::recoverer()];

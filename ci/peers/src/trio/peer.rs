@@ -124,6 +124,7 @@ impl<S: Store> Member for Node<S> {
                 storage.set_state(state.clone());
             }
             post(ready.take_persisted_messages(), mail);
+
             let mut light = self.raw.advance_append(ready);
             if let Some(commit) = light.commit_index() {
                 self.raw.mut_store().set_commit(commit);
@@ -131,6 +132,7 @@ impl<S: Store> Member for Node<S> {
             post(light.take_messages(), mail);
             self.apply(&light.take_committed_entries());
             self.raw.advance_apply();
+
             for read in reads {
                 assert!(
                     read.index <= self.raw.raft.raft_log.applied,

@@ -87,6 +87,7 @@ impl Lines {
         {
             return None;
         }
+
         let syntax = &Syntax { this: syntax.of_type(&block["for"])?, ..*syntax };
         // Rustdoc leaves the bounds of the type itself out of the block of an auto trait.
         let mut scope = generics.clone();
@@ -97,6 +98,7 @@ impl Lines {
                 .as_array_mut()?
                 .extend_from_slice(list(&own["where_predicates"]));
         }
+
         let start = format!("of!({} {}", syntax.this, syntax.generics(&[&scope], None)?);
         if of_trait.is_null() {
             for member in syntax.item.all(&block["items"]) {
@@ -181,6 +183,7 @@ fn pattern(item: Item<'_>) -> String {
         let variants: Vec<_> = item.all(&inner["variants"]).map(pattern).chain(rest).collect();
         return if variants.is_empty() { "_".to_owned() } else { variants.join(" | ") };
     }
+
     let name = if kind == "struct" { "Self".to_owned() } else { format!("Self::{}", item.name()) };
     let (form, body) = variant(&inner["kind"]);
     let is_open =

@@ -107,6 +107,7 @@ impl Syntax<'_> {
                 }
             }
         }
+
         parameters.sort_by_key(|parameter| !parameter.starts_with('\''));
         let mut bounds = Vec::new();
         for predicate in all.iter().flat_map(|generics| list(&generics["where_predicates"])) {
@@ -146,6 +147,7 @@ impl Syntax<'_> {
                 each(&inner["inputs"], |input| self.of_type(input))?.join(", ")
             ));
         }
+
         let constraint = |one: &Value| match variant(&one["binding"]) {
             ("constraint", bounds) => {
                 Some(format!("{}: {}", text(&one["name"]), self.bounds(bounds)?))

@@ -45,16 +45,19 @@ pub(super) async fn backup(client: &Client, file: &Path) -> Result<Report, Stop>
             written = download(client, &draft).await;
         }
     }
+
     if let Err(Stop::Cluster(failure)) = &written
         && let Some(why) = refusal_of_snapshot(client, None, failure).await
     {
         written = Err(Stop::Explained(why));
     }
+
     if lacks_snapshot(&written) && draft.file.metadata().is_ok_and(|draft| draft.len() > 0) {
         written = Err(Stop::Explained(SNAPSHOT_LOST.to_owned()));
     }
     let (index, bytes) = written?;
     draft.publish(file)?;
+
     let text =
         format!("{} has everything up to entry {index}, in {bytes} bytes", shell::quoted(file));
     Ok(Report::done(

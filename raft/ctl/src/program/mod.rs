@@ -92,6 +92,7 @@ pub fn main() -> ExitCode {
         Command::Online(command) => run(&cluster, |env| carry_out(env, &cluster, &command))
             .map(|report| show(&report, json)),
     };
+
     let code = ended.unwrap_or_else(|stop| {
         let (why, code) = match stop {
             Stop::Input(Refused(why)) => (why, USAGE),
@@ -132,6 +133,7 @@ fn run<F: Future<Output = Result<Report, Stop>>>(
         )
         .into());
     }
+
     let env = match (&cluster.authority, &cluster.certificate, &cluster.key) {
         (Some(authority), Some(certificate), Some(key)) => {
             let tls = Tls::from_files(authority, certificate, key).map_err(Refused::from)?;
@@ -139,11 +141,13 @@ fn run<F: Future<Output = Result<Report, Stop>>>(
         }
         _ => Standard::new(Native::without_disk(), Tcp::default()),
     };
+
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()
         .map_err(Refused::from)?;
     let report = runtime.block_on(command(env));
+
     // The lookup of a name may still wait.
     runtime.shutdown_background();
     report
@@ -167,6 +171,7 @@ async fn carry_out(env: Standard, cluster: &Cluster, command: &Online) -> Result
         }
         None => connecting.await,
     }?;
+
     let client = &client.within(cluster.timeout.unwrap_or_else(|| client.pace().limit(TIMEOUT)));
     let (member, text) = match command {
         Online::Members => return Ok(status::members(&watched(client, client.members()).await?)),
@@ -221,6 +226,7 @@ async fn snapshots(client: &Client, member: Option<&str>) -> Result<Report, Stop
                     (why.clone(), None, false, Some(why))
                 }
             };
+
         lines.push(format!("{member}: {text}"));
         objects.push(
             json!({ "member": member.to_string(), "index": index, "new": is_new, "error": error }),

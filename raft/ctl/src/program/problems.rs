@@ -115,6 +115,7 @@ fn other_clusters(statuses: &Statuses) -> Vec<String> {
             None => clusters.push(vec![heard]),
         }
     }
+
     let side = |nodes: &[&(String, Status)]| {
         format!(
             "cluster {} at {}",
@@ -122,6 +123,7 @@ fn other_clusters(statuses: &Statuses) -> Vec<String> {
             Vec::from_iter(nodes.iter().copied().map(place)).join(", ")
         )
     };
+
     let lines = clusters.iter().skip(1).map(|other| {
         let twice = if other[0].1.cluster == clusters[0][0].1.cluster {
             " that were bootstrapped with one id"

@@ -37,6 +37,7 @@ pub(super) fn of_all(statuses: &Statuses, own: Option<String>) -> Report {
             cell(status.and_then(|status| status.cluster_version)),
         ]
     };
+
     let head = [
         "ID", "NAME", "ADDRESS", "KIND", "ROLE", "TERM", "COMMIT", "APPLIED", "SNAPSHOT", "LAG",
         "VERSION", "WRITES",
@@ -57,6 +58,7 @@ pub(super) fn of_all(statuses: &Statuses, own: Option<String>) -> Report {
             "error": error
         })
     };
+
     Report {
         text: format!("{title}\n{}\n{verdict}", table(&head, answers.iter().map(row))),
         code: if problems.is_empty() { 0 } else { FAILED },
@@ -101,6 +103,7 @@ pub(super) async fn progress(client: &Client) -> String {
     {
         parts.extend(member.lag.map(|lag| format!("node {} lacks {lag} entries", member.id)));
     }
+
     for (_, status) in &statuses.heard {
         parts.extend(
             status

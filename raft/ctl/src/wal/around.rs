@@ -68,6 +68,7 @@ pub(super) fn folder_repairs(place: &Place, greatest: u32) -> Vec<FolderRepair> 
         .into_iter()
         .map(|obstacle| folder_repair(server, &obstacle, new))
         .collect();
+
     if let (Ok(Some(last)), Some(new)) = (place.last_boot(), new)
         && last.0 < greatest
     {
@@ -114,6 +115,7 @@ fn folder_repair(server: &Path, obstacle: &OpenError, new: Option<BootNumber>) -
             What::LastBoot,
         )
     };
+
     let what = match obstacle {
         OpenError::BootMissing { .. } | OpenError::BootDamaged { .. } => number(),
         OpenError::BootsExhausted { .. } => {
@@ -134,6 +136,7 @@ fn folder_repair(server: &Path, obstacle: &OpenError, new: Option<BootNumber>) -
         }
         OpenError::Failed(failure) => What::Remove(failure.path.clone()),
     };
+
     FolderRepair {
         against: messages::at(path_of(obstacle), &obstacle.to_string()),
         is_refused: true,

@@ -67,6 +67,7 @@ impl Cut {
                 Err(error) => return at(&path, Err(error)),
             }
         }
+
         at(
             above,
             Err(io::Error::other(format!(
@@ -159,6 +160,7 @@ fn keep(source: &Path, target: &Path) -> io::Result<()> {
         }
         return sync(target);
     }
+
     match fs::hard_link(source, target) {
         // The content may exist only in the page cache.
         Ok(()) if metadata.is_file() => sync(source),

@@ -106,6 +106,7 @@ pub(crate) fn next_steps(out: &Path, cluster: ClusterId, node: NodeId, has_handl
             shell::quoted(out)
         );
     }
+
     format!(
         "{} is now the folder of node {node}, the only member of cluster {cluster}\n\
          1. start a server in it, without `initialize`: Config::new(ClusterId({cluster}), \

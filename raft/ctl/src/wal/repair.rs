@@ -45,6 +45,7 @@ pub(super) fn repair(wanted: Wanted<'_>) -> Result<u8, Refused> {
     if place.is_locked().map_err(|failure| messages::failed(&failure))? {
         return Err(messages::running(wanted.dir));
     }
+
     // The lock keeps servers from starting, so that the plan stays valid. Without `--yes` nothing
     // is created, not even the lock file.
     let mut files = if wanted.yes {
@@ -52,6 +53,7 @@ pub(super) fn repair(wanted: Wanted<'_>) -> Result<u8, Refused> {
     } else {
         None
     };
+
     let found = match look(&place)? {
         Ok(found) => found,
         Err(error) => {
@@ -59,6 +61,7 @@ pub(super) fn repair(wanted: Wanted<'_>) -> Result<u8, Refused> {
             return Ok(DAMAGED);
         }
     };
+
     messages::say(&found.describe(&place.log));
     if found.is_fine() && super::work::as_a_boot(&found.plan).all(|op| text::op(op).is_none()) {
         return end_with(&place, "there is nothing to do\n");
@@ -75,6 +78,7 @@ pub(super) fn repair(wanted: Wanted<'_>) -> Result<u8, Refused> {
         ));
         return Ok(DAMAGED);
     }
+
     let Some(files) = &mut files else {
         messages::warn(&format!(
             "nothing was changed: --yes does it: {}",
@@ -202,6 +206,7 @@ pub(super) fn look(place: &Place) -> Result<Result<Diagnosis, StoreError>, Refus
             Next::Hopeless(error) => return Ok(Err(error)),
         }
     };
+
     let named = list(&mut disk)?.iter().map(|(file, _)| around::boot_of(file)).max();
     let mut folder_repairs =
         around::folder_repairs(place, planner.last_boot().0.max(named.unwrap_or(0)));
@@ -263,6 +268,7 @@ fn carry_out(
             Wanted { keep_in: None, ..wanted }.command()
         ))
     })?;
+
     let kept = cut.map_or_else(String::new, |cut| {
         format!("the removed bytes are stored in {}\n", shell::quoted(cut.path()))
     });

@@ -85,6 +85,7 @@ pub(super) fn revive(wanted: Wanted<'_>) -> Result<u8, Refused> {
         messages::warn(&objection);
         return Ok(DAMAGED);
     }
+
     let left_out = match (&mut survivor, wanted.before) {
         (Ok(survivor), Some(before)) => end_before(survivor, before, &place.log)?,
         _ => String::new(),
@@ -97,14 +98,17 @@ pub(super) fn revive(wanted: Wanted<'_>) -> Result<u8, Refused> {
         Ok(survivor) => survivor,
         Err(error) => return wanted.explain(&place, &disk, &error),
     };
+
     let old = survivor.identity().cluster;
     if wanted.cluster == Some(old) {
         return Err(RevivalError::SameCluster(old).into());
     }
+
     let mut found = RevivalJson::of(&place, &survivor);
     if !wanted.json {
         messages::say(&describe(&survivor, &place.log, &left_out));
     }
+
     if wanted.unsafe_new_cluster {
         let cluster = wanted.cluster.unwrap_or_else(|| drawn(old));
         let (identity, last, has_handle) = write(&mut survivor, cluster, &place, wanted.out)?;
@@ -121,6 +125,7 @@ pub(super) fn revive(wanted: Wanted<'_>) -> Result<u8, Refused> {
         let command = Wanted { unsafe_new_cluster: true, ..wanted }.command();
         messages::warn(&format!("nothing was written: --unsafe-new-cluster does it: {command}"));
     }
+
     if wanted.json {
         messages::json(&found)?;
     }
@@ -250,6 +255,7 @@ fn end_before(survivor: &mut Survivor, before: LogIndex, log: &Path) -> Result<S
             "{log}: found `--before {before}`, expected {min} to {max}, because {because}"
         ))
     })?;
+
     Ok(if before > last {
         String::new()
     } else {
@@ -321,6 +327,7 @@ fn describe(survivor: &Survivor, log: &Path, left_out: &str) -> String {
         last.index,
         last.term
     );
+
     if head < last.index {
         let first = head.next();
         out += &format!(

@@ -246,6 +246,7 @@ impl RecordJson {
             intact: true,
             next: None,
         };
+
         match record {
             Record::HardState(state) => {
                 plain("hard_state", state.vote.map(|vote| vote.0), Some(state.term.0))
@@ -284,6 +285,7 @@ pub(super) fn survey(
     let mut whole = Vec::new();
     let mut files = list(&mut disk)?;
     files.sort_by_key(|(file, _)| SegmentId::parse(file).map(|segment| segment.unique));
+
     for (file, bytes) in files {
         greatest_boot = greatest_boot.max(around::boot_of(&file));
         let Some(id) = SegmentId::parse(&file) else {
@@ -304,6 +306,7 @@ pub(super) fn survey(
             others.push(OtherJson { file: file.to_string(), bytes, what });
             continue;
         };
+
         let mut segment = SegmentJson {
             file: file.to_string(),
             unique: unique(id.unique),
@@ -311,6 +314,7 @@ pub(super) fn survey(
             bytes,
             ..Default::default()
         };
+
         let mut told = |file: &str, frame: &Frame| {
             greatest_boot = greatest_boot.max(boot_in(frame));
             told(file, frame)
@@ -327,6 +331,7 @@ pub(super) fn survey(
         }
         segments.push(segment);
     }
+
     let identity =
         identity.map(|(_, cluster, node, incarnation)| IdentityJson { cluster, node, incarnation });
     let commit_log = Records::of(place);
@@ -336,6 +341,7 @@ pub(super) fn survey(
             .filter(|it| identity.is_some_and(|own| own.cluster == it.cluster.0))
             .map(|it| it.last),
     );
+
     let running = place.is_locked()? || was_running;
     let mut found = boot(&mut disk, identity, &whole);
     for _ in 0..AGAIN {
@@ -344,6 +350,7 @@ pub(super) fn survey(
             found = boot(&mut disk, identity, &whole);
         }
     }
+
     let totals = TotalsJson::of(&segments);
     let (folder, boot) = with_folder(place, greatest_boot, found);
     Ok(Survey {
@@ -386,6 +393,7 @@ fn with_folder(place: &Place, greatest_boot: u32, log: BootJson) -> (Option<Fold
     let folder =
         FolderJson { path: server.display().to_string(), last_boot, greatest_boot, faults };
     let Some(first) = place.obstacles().into_iter().next() else { return (Some(folder), log) };
+
     let file = around::path_of(&first).file_name().map(|name| name.to_string_lossy().into_owned());
     let error = messages::at(around::path_of(&first), &first.to_string());
     (
@@ -449,6 +457,7 @@ impl SegmentJson {
                     break;
                 }
             };
+
             walk.take(&bytes, |found| match found {
                 Found::Header(found) => header = Some(self.header(found)),
                 Found::NoHeader(fault) => self.error = Some(no_header(fault)),

@@ -139,6 +139,7 @@ fn life(scratch: &Scratch, preallocate: bool, draws: &mut Draws) -> Vec<Content>
         store.persist(|wal, id| {
             wal.persist(id, Persist::HardState(HardState { term, vote: Some(NodeId(1)) }))
         });
+
         for _ in 0..6 {
             let entries: Vec<_> = (1..=1 + draws.below(3) as u64)
                 .map(|more| Entry {
@@ -150,6 +151,7 @@ fn life(scratch: &Scratch, preallocate: bool, draws: &mut Draws) -> Vec<Content>
             store.persist(|wal, id| wal.persist(id, Persist::Append(entries.into())));
             moments.push(scratch.content());
         }
+
         last -= 1;
         store.persist(|wal, id| wal.persist(id, Persist::Truncate { last: LogIndex(last) }));
         if boot == 2 {
@@ -166,6 +168,7 @@ fn harm(content: &mut Content, moments: &[Content], draws: &mut Draws) -> String
     let Some(name) = names.get(draws.below(names.len())).cloned() else {
         return "nothing".to_owned();
     };
+
     let other = names[draws.below(names.len())].clone();
     let moment = &moments[draws.below(moments.len())];
     let bytes = content.get_mut(&name).unwrap();
@@ -246,6 +249,7 @@ fn assert_kept(before: &Content, scratch: &Scratch, what: &str) {
                 Some((from.parse().ok()?, bytes))
             })
             .collect();
+
         let now = after.get(path).map_or(&[][..], |bytes| bytes);
         for (at, byte) in bytes.iter().enumerate().filter(|(at, byte)| now.get(*at) != Some(*byte))
         {

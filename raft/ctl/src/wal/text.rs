@@ -60,6 +60,7 @@ fn describe(survey: &Survey) -> String {
         ),
         None => format!("{log}: no header says whose log this is\n"),
     };
+
     if survey.running {
         out += "a server runs here, so the picture may be moving\n";
     }
@@ -67,6 +68,7 @@ fn describe(survey: &Survey) -> String {
     for segment in &survey.segments {
         out += &damage(segment);
     }
+
     for other in &survey.others {
         out += &format!(
             "{}: {} bytes, {}\n",
@@ -82,6 +84,7 @@ fn describe(survey: &Survey) -> String {
             }
         );
     }
+
     let first = if let BootJson::Refuses { error, .. } = &survey.boot { error } else { "" };
     let faults = survey.folder.iter().flat_map(|folder| &folder.faults);
     faults.filter(|fault| *fault != first).for_each(|fault| out += &format!("{fault}\n"));
@@ -102,6 +105,7 @@ fn table(survey: &Survey) -> String {
         "damaged",
         "sealed by",
     ];
+
     let mut rows = vec![head.map(str::to_owned)];
     rows.extend(survey.segments.iter().map(row));
     let all = &survey.totals;
@@ -122,10 +126,12 @@ fn table(survey: &Survey) -> String {
         damaged,
         none(),
     ]);
+
     let mut widths = [0; 11];
     for row in &rows {
         widths.iter_mut().zip(row).for_each(|(width, cell)| *width = cell.len().max(*width));
     }
+
     let mut out = String::new();
     for row in &rows {
         let cells: Vec<_> =
@@ -158,6 +164,7 @@ fn damage(segment: &SegmentJson) -> String {
     if let Some(error) = &segment.error {
         out += &format!("{}: {error}\n", segment.file);
     }
+
     for piece in &segment.pieces {
         let after = match (piece.followed, piece.written) {
             (true, _) => "an intact frame follows",
@@ -170,6 +177,7 @@ fn damage(segment: &SegmentJson) -> String {
             segment.file, piece.fault
         );
     }
+
     if segment.damaged > 0 {
         out +=
             &format!("{}: {} payloads do not match their checksums", segment.file, segment.damaged);
@@ -213,6 +221,7 @@ pub(super) fn accepts(found: &AcceptsJson) -> String {
         counted(found.frames, "frame"),
         counted(found.segments.len(), "segment")
     );
+
     if !found.damaged.is_empty() {
         let mut ids: Vec<_> = found
             .damaged
@@ -229,6 +238,7 @@ pub(super) fn accepts(found: &AcceptsJson) -> String {
             ids.join(", ")
         );
     }
+
     if found.lacks_snapshot {
         out += "no whole snapshot has the purged entries, so one must come from a peer\n";
     }

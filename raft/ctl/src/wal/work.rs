@@ -86,6 +86,7 @@ impl Work {
             names.paths(log, &file).into_iter().for_each(|path| self.remove(path, why));
         }
         self.steps.push(Step::Log(DiskOp::SyncDir));
+
         for change in &changes {
             let path = log.join(&*change.file().0);
             match change {
@@ -134,12 +135,14 @@ impl Work {
                 needed = needed.saturating_add(len.saturating_sub(taken));
             }
         }
+
         let volume =
             rustix::fs::statvfs(log).map_err(|error| messages::about(log)(error.into()))?;
         let free = volume.f_bavail.saturating_mul(volume.f_frsize);
         if needed <= free {
             return Ok(());
         }
+
         let log = shell::quoted(log);
         Err(Refused(format!(
             "{log}: found {free} bytes free on this volume, expected {needed}; nothing was changed"

@@ -136,6 +136,7 @@ async fn work(cluster: ClusterClient<Native>, client: u64, recorder: Arc<Recorde
             let answer = cluster.apply::<Texts>((key.clone(), Some(text.clone()))).await;
             (Input::Append { key: key.into(), value: text.into() }, answer.map(|_| Output::Done))
         };
+
         recorder.succeeded.fetch_add(answer.is_ok().into(), SeqCst);
         let outcome = answer.map_or_else(
             |failure| if failure.is_unknown() { Outcome::Unknown } else { Outcome::Fail },

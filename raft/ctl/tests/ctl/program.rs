@@ -359,16 +359,19 @@ async fn status_asks_all_given_addresses() {
     let c = start(desk.member("c").join(a.address()).learner().keep_running_when_removed()).await;
     let with = |second: &Raft<Counter>| format!("--at {},{}", a.address(), second.address());
     desk.comes_to_say(&with(&b), "no problems").await;
+
     let said = desk.comes_to_say(&with(&other), "split: found two clusters, expected one").await;
     assert!(
         said.contains(&format!("cluster {} at {}", other.status().cluster, other.address())),
         "{said}"
     );
+
     other.shutdown().await.unwrap();
     desk.comes_to_say(&with(&other), &format!("no member answers at {}", other.address())).await;
     a.remove(c.id()).await.unwrap();
     desk.comes_to_say(&with(&c), &format!("node {} at {} is no member", c.id(), c.address())).await;
     b.shutdown().await.unwrap();
+
     let said = desk.comes_to_say(&with(&b), "no quorum: found 1 of 2 voters").await;
     assert!(
         said.contains("`squallctl wal revive`") && !said.contains("no member answers"),

@@ -55,6 +55,7 @@ impl Chunks {
         else {
             return;
         };
+
         Arc::make_mut(&mut chunk.versions).remove(at);
         chunk.bytes -= version.0.bytes();
         if let Some((_, before)) =
@@ -63,6 +64,7 @@ impl Chunks {
             Arc::make_mut(&mut before.versions).extend(chunk.versions.iter().cloned());
             before.bytes += std::mem::take(&mut chunk.bytes);
         }
+
         if chunk.bytes == 0 {
             self.0.remove(&first);
         }

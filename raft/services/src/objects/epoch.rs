@@ -23,6 +23,7 @@ impl Objects {
             false if is_repeated => return,
             false => highest.saturating_add(JUMP + cluster % (256 * JUMP)),
         };
+
         if !mutant!(RestoreRepeatsRevisions) {
             self.history.jump_to(Revision(first));
         }

@@ -105,6 +105,7 @@ impl Timers {
         let tick = self.note(&look, now);
         self.leads_since =
             status.is_leader().then(|| self.leads_since.unwrap_or((now, look.clock_ns)));
+
         let may_tick =
             status.is_leader() && status.cluster_version > Some(1) && !mutant!(RestartCountsAnew);
         if let Some(stamp) =
@@ -117,6 +118,7 @@ impl Timers {
                 self.tick = Some(Tick { clock_ns: to_ns, at: now, pause_ns: TICK_NS });
             }
         }
+
         let expired = self.expired(&look, now);
         if !expired.is_empty() {
             raft.apply(Command::Expire(expired.into_iter().collect())).await?;

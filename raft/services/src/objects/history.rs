@@ -65,6 +65,7 @@ impl History {
                 (self.keys - 1, self.present_bytes - replaced.0.bytes());
             self.past_bytes += replaced.0.bytes();
         }
+
         if item.is_deletion() {
             self.past_bytes += item.bytes();
         } else {

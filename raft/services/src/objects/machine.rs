@@ -235,6 +235,7 @@ impl Machine for Objects {
                 if mutant!(SnapshotForgetsTheStamp) { 0 } else { self.leases.stamp };
             piece
         };
+
         let (mut pieces, mut leases) = (Vec::new(), self.leases.by_stamp.iter().peekable());
         while pieces.is_empty() || leases.peek().is_some() {
             let mut piece = empty();
@@ -245,6 +246,7 @@ impl Machine for Objects {
                 .collect();
             pieces.push(piece);
         }
+
         for chunk in self.history.chunks.split() {
             let mut piece = empty();
             piece.history.chunks = chunk;
@@ -317,6 +319,7 @@ impl Objects {
         (self.settings, self.history.revision, self.history.compacted, self.leases.stamp) =
             (settings, revision, compacted, stamp);
         leases.into_iter().for_each(|lease| self.leases.insert(lease));
+
         for version in versions {
             if self.history.chunks.last() >= Some(version.position())
                 || version.0.modified > revision

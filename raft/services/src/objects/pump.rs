@@ -191,6 +191,7 @@ impl<E: Env> Task<'_, E> {
                 () = client.env().sleep_until(self.rests_until), if rests => continue,
                 () = changed.notified() => continue,
             };
+
             match applied {
                 Ok(applied) => self.round(applied).await?,
                 Err(Failure::OutOfTime(_)) => {}
@@ -261,6 +262,7 @@ impl<E: Env> Task<'_, E> {
             } else {
                 Command::Follow { wants, are_current }
             };
+
             match self.read(applied, query).await? {
                 Some((index, Answer::Pages(pages)))
                     if (1..=self.due.len()).contains(&pages.len()) =>
@@ -312,6 +314,7 @@ impl<E: Env> Task<'_, E> {
             Ok(page) => page,
             Err(error) => return readers.tell(&Err(error)),
         };
+
         let needs = if is_last { index.next() } else { index };
         if !events.is_empty() || want.from.1 > 0 {
             let revisions = events.chunk_by(|one, other| one.item.modified == other.item.modified);

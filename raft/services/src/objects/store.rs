@@ -375,6 +375,7 @@ impl<E: Env> Store<E> {
                     }
                 }
             };
+
             let lasts = if mutant!(HolderIsToldLate) { 2 * lease.ttl } else { lease.ttl };
             lease = tokio::select! {
                 biased;

@@ -73,6 +73,7 @@ impl Objects {
                 }
             }
         }
+
         // A missing lease is told first, as in etcd.
         revisions?;
         // The lookups are needless if all puts fit as new keys.
@@ -86,6 +87,7 @@ impl Objects {
         };
         let growth = added.saturating_sub(replaced);
         self.has_room(if version > 1 { self.less_deletions(growth, ops) } else { growth })?;
+
         let previous = if txn.with_previous { replaced + deleted } else { 0 };
         at_most(Part::Answer, previous, ANSWER_BYTES_MAX)?;
         Ok((succeeded, ANSWER_BYTES_MAX - previous))
@@ -129,6 +131,7 @@ impl Objects {
                 Relation::Greater => order == Ordering::Greater,
             }
         };
+
         let mut items = self.history.range(keys, None).peekable();
         match items.peek() {
             Some(first) if mutant!(ConditionSeesOneKey) => holds(first),
@@ -146,6 +149,7 @@ impl Objects {
         if matches!(op, Op::Count(_)) {
             return Outcome::Count(left.count() as u64);
         }
+
         let more = loop {
             let Some(item) = (if *is_reversed { left.next_back() } else { left.next() }) else {
                 break false;

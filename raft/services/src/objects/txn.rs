@@ -85,6 +85,7 @@ impl Txn {
             check_keys(keys)?;
             bytes += bytes_of(keys.length() + value);
         }
+
         for op in self.then.iter().chain(&self.otherwise) {
             bytes += bytes_of(match op {
                 Op::Put { key, .. } if key.is_empty() => return Err(Error::EmptyKey),
@@ -101,6 +102,7 @@ impl Txn {
                 }
             });
         }
+
         at_most(Part::Transaction, bytes, TXN_BYTES_MAX)?;
         [&self.then, &self.otherwise]
             .into_iter()

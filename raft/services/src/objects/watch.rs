@@ -87,6 +87,7 @@ impl<E: Env> Watch<E> {
                 }
                 self.begun = change.events.to_vec();
             }
+
             let coming = self.coming.as_mut().map_err(|error| error.clone())?;
             // The pump is dropped only with its runtime.
             let delivered =

@@ -153,6 +153,7 @@ pub async fn resume(log: Client, cx: Context) -> Result<(), Error> {
             }
         }
     }
+
     let mut consumer = log.follow(last);
     let record = consumer.next().await?;
     *saved.lock().expect("no panic") = Some((consumer.position(), record.payload));

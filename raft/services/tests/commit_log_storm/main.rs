@@ -135,11 +135,13 @@ impl Records {
             Command::Retain(limit) => self.limit = *limit,
             _ => {}
         }
+
         if let Some(limit) = self.limit.filter(|limit| self.bytes() > limit + limit / 16) {
             while self.bytes() > limit {
                 self.lowest += 1;
             }
         }
+
         let range = self.lowest..self.all.len() as u64;
         let expected = match (command, answer) {
             (Command::Append(_), _) => Ok(Answer::Appended(before..range.end)),
@@ -168,6 +170,7 @@ impl Records {
                 ));
             }
         };
+
         if *answer == expected {
             Ok(())
         } else {

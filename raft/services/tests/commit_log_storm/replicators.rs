@@ -53,6 +53,7 @@ async fn append_and_check(
     if members.is_empty() {
         return Ok(());
     }
+
     let (other, _owed) =
         (cx.draw().pick(&members), cx.owe("the records of a replicator's sources"));
     if let Some(address) =
@@ -63,6 +64,7 @@ async fn append_and_check(
         }
         replicator.join(&other.id.to_string(), &beside(&address)).await?;
     }
+
     while replicator
         .sources()
         .await?
@@ -71,6 +73,7 @@ async fn append_and_check(
     {
         cx.sleep(Duration::from_millis(50)).await;
     }
+
     let sources = replicator.sources().await?;
     let (records, mut counts) = (replicator.next_batch(0).await?, BTreeMap::new());
     for record in &records {
@@ -86,6 +89,7 @@ async fn append_and_check(
         );
         *count += 1;
     }
+
     assert!(
         sources.iter().all(|it| it.missed == 0 && it.offset <= records.len() as u64),
         "records are missing: {sources:?}"

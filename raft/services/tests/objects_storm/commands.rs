@@ -107,6 +107,7 @@ fn txn(draw: &mut Draw) -> Txn {
         };
         txn.when.push(Condition::new(keys(draw), draw.any(), target));
     }
+
     for (branch, key) in (0..2).flat_map(|branch| KEYS.map(|key| (branch, key))) {
         let value = draw.between(0, 999).to_string();
         if branch == 0 { &mut txn.then } else { &mut txn.otherwise }.push(

@@ -43,6 +43,7 @@ pub async fn lock(store: Store, cx: Context) -> Ended {
     if one_in(&cx, 5) {
         return hold_in_vain(&store, &cx, lease, began).await;
     }
+
     let (token, quick, leader) =
         (Cell::new(None), Cell::new(Duration::ZERO), store.cluster().leader());
     let work = async {
@@ -65,6 +66,7 @@ pub async fn lock(store: Store, cx: Context) -> Ended {
         }
         Ended::Ok(())
     };
+
     let act = async {
         loop {
             token.get().into_iter().for_each(|token| cx.tell(Acts(token)));
@@ -87,11 +89,13 @@ pub async fn lock(store: Store, cx: Context) -> Ended {
         () = act => {}
         worked = work => worked?,
     }
+
     let Some(token) = token.get() else { return Ok(()) };
     write_fenced(&store, &cx, token).await?;
     if one_in(&cx, 4) {
         return Ok(());
     }
+
     store
         .revoke(lease.id())
         .await
@@ -151,6 +155,7 @@ pub async fn abandon(store: Store, cx: Context) -> Ended {
         }
         wait_for_end(&store, &cx, &key, (sent, ttl), must_end).await
     };
+
     match lives.await {
         Ok(()) | Err(Error::NoLease(_)) => {
             assert!(cx.now() - sent >= ttl, "a lease of {ttl:?} ends after {:?}", cx.now() - sent)
@@ -194,6 +199,7 @@ async fn wait_for_end(
     let (mut served, mut allowed) = (Duration::ZERO, ttl + ttl / 8 + DELAY_ONCE);
     let mut leader = store.cluster().leader();
     let probe = Txn::new().when(Condition::exists(key)).then(Op::delete("l/none"));
+
     // A leadership transfer loses only a look and a commit. Beside the first ones, the grace of a
     // new leader may come late.
     let mut handovers = [DELAY_EACH; 2].into_iter();
@@ -202,6 +208,7 @@ async fn wait_for_end(
         // One probe comes right before the time to live is over.
         let last = (sent + ttl).checked_sub(began + QUICK / 4).filter(|left| !left.is_zero());
         cx.sleep(last.unwrap_or(Duration::MAX).min(2 * QUICK)).await;
+
         let asked = cx.now();
         let probed = store.txn(probe.clone()).await;
         let is_transferred = std::mem::replace(&mut leader, store.cluster().leader()) != leader;
@@ -220,6 +227,7 @@ async fn wait_for_end(
             }
             Err(error) => return Err(error),
         }
+
         assert!(
             served <= allowed,
             "a lease of {ttl:?} lives after {served:?} with a quorum, expected at most {allowed:?}"

@@ -13,11 +13,13 @@ pub async fn sweep(store: Store, cx: Context) -> Ended {
     let key = |name: &str| format!("s/{id}/{name}");
     let before = upgraded(&store).await;
     store.set_history(default.history_revisions, 4_000).await?;
+
     let filled = store
         .txn((0..17).map(|at| Op::put(key(&format!("old/{at}")), "")).fold(Txn::new(), Txn::then))
         .await?
         .revision;
     let [mut other, mut hit] = ["other", "old/3"].map(|name| store.watch(key(name), filled.next()));
+
     // All three share a request, so the first two have reached a member then.
     store.watch(key("old/0"), filled).next().await?;
     cx.sleep(millis(&cx, 0, 400)).await;
@@ -29,6 +31,7 @@ pub async fn sweep(store: Store, cx: Context) -> Ended {
         !hit.next().await.is_ok_and(|change| !change.events[0].is_deletion()),
         "a watch misses a large deletion"
     );
+
     match other.next().await {
         Err(error @ Error::Compacted { .. }) => {
             // A member that has loaded a snapshot knows no earlier events.

@@ -34,6 +34,7 @@ fn main() -> ExitCode {
         .client("Write", tables::write)
         .client("Find", tables::find)
         .client("Read", tables::read);
+
     new.remote_client("Resume", |client, cx| end(restores::resume(Store::over(client), cx)))
         .remote_client("Sweep", |client, cx| end(limits::sweep(Store::over(client), cx)))
         .remote_client("Fill", |client, cx| end(limits::fill(Store::over(client), cx)))

@@ -103,6 +103,7 @@ impl Model {
             }
             _ => return Err(format!("found {answer:?}, expected an answer to this command")),
         }
+
         self.compact();
         if let Answer::Done(revision) = answer {
             same("the revision", *revision, self.revision)
@@ -151,6 +152,7 @@ impl Model {
                 }
             })
         };
+
         let put = |op: &Op| {
             if let Op::Put { key, value, .. } = op {
                 (key.len() + value.len()) as u64 + ITEM_BYTES
@@ -158,6 +160,7 @@ impl Model {
                 0
             }
         };
+
         ops.iter()
             .map(put)
             .sum::<u64>()
@@ -190,6 +193,7 @@ impl Model {
             let (needed, quota) = (self.bytes() + bytes, self.settings.quota_bytes);
             (bytes > 0 && needed > quota).then_some(Error::Quota { needed, quota })
         };
+
         match command {
             Command::Grant(_) => of_growth(ITEM_BYTES),
             Command::Txn(txn) | Command::Exchange(txn) => {
@@ -326,12 +330,14 @@ impl Model {
             (*from < self.compacted).then(|| self.too_old(*from)).as_ref(),
         )?;
         let Ok(Page { events, next, is_last }) = page else { return Ok(()) };
+
         let expected = self.events.iter().filter(|(item, _)| {
             (*from..next.0).contains(&item.modified) && keys.contains(&item.key)
         });
         let expected = Vec::from_iter(
             expected.map(|(item, before)| (item, before.as_ref().filter(|_| *with_previous))),
         );
+
         // A long page may end within a revision.
         let whole = events.iter().filter(|event| !(event.item.modified == next.0 && next.1 > 0));
         same(

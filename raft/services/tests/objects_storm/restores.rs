@@ -26,6 +26,7 @@ pub async fn resume(store: Store, cx: Context) -> Ended {
     if store.get(NO_EPOCH).await?.is_some() {
         return Ok(());
     }
+
     let (revision, lease) =
         (store.put(KEY, value.to_string()).await?, store.grant(millis(&cx, 100, 500)).await?.id());
     assert!(before.lease < Some(lease), "lease {lease} is granted after {:?}", before.lease);
@@ -38,11 +39,13 @@ pub async fn resume(store: Store, cx: Context) -> Ended {
             lease: memory.lease.max(Some(lease)),
         };
     }
+
     assert!(
         before.put < Some((revision, 0)),
         "revision {revision} is given after {:?}",
         before.put
     );
+
     let Some((seen, value)) = cx.draw().pick(&[before.put, before.saved]) else { return Ok(()) };
     let _owed = cx.owe("an event or an error of a resumed watch");
     let first = store.watch(KEY, seen).next().await?;

@@ -96,6 +96,7 @@ async fn change(store: &Store, cx: &Context, bay: Option<String>) -> Ended {
             saving(&Buoy::<true> { id, bay, is_checked: true, depth }, old)
         }
     };
+
     let _owed = cx.owe("the end of a commit, and its event");
     let revision = store.commit(commit).await?;
     if new.is_checked && new.bay.is_some() && old.is_none_or(|old| old.object.bay != new.bay) {
@@ -107,6 +108,7 @@ async fn change(store: &Store, cx: &Context, bay: Option<String>) -> Ended {
             .find(|other| other.object.bay == new.bay && before.contains(other));
         assert!(rival.is_none(), "a unique index accepts {new:?} beside {rival:?}");
     }
+
     let expected = match old {
         Some(old) => ObjectEvent::Updated { old: old.object.clone(), new },
         None => ObjectEvent::Created(new),
@@ -149,6 +151,7 @@ async fn build<const IS_UNIQUE: bool>(store: &Store, cx: &Context) -> Ended {
         () = cx.sleep(millis(cx, 0, 300)) => return Ok(()),
         built = table.build_indexes() => built?,
     };
+
     let entries = store.range(Keys::prefix("table\0buoys\0bay\0")).await?.items;
     for same in
         table.list().await?.0.iter().filter(|it| it.object.bay.is_some() && before.contains(it))

@@ -46,6 +46,7 @@ impl Mirror {
             self.revision
         );
         assert!(!change.events.is_empty(), "a watch yields no events");
+
         self.revision = change.revision;
         for event @ Event { item, previous, .. } in &*change.events {
             let before = if event.is_deletion() {
@@ -119,6 +120,7 @@ pub async fn follow(store: Store, cx: Context) -> Ended {
     let _idle = Vec::from_iter(
         (0..draw.pick(&[0, 9])).map(|at| store.watch(format!("w/a/{at}x"), found.revision.next())),
     );
+
     for _ in 0..draw.between(1, 4) {
         for _ in 0..2 {
             let (key, other) = (draw.pick(&KEYS), draw.pick(&KEYS));
@@ -129,6 +131,7 @@ pub async fn follow(store: Store, cx: Context) -> Ended {
             ]);
             mirrors.push(Mirror::new(&store, keys, &found, draw.any()));
         }
+
         mirrors.retain(|_| !one_in(&cx, 8));
         cx.sleep(millis(&cx, 0, 200)).await;
         let (key, other) = (draw.pick(&KEYS), draw.pick(&KEYS));

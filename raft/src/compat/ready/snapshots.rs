@@ -113,6 +113,7 @@ impl RawNode {
                 SnapshotError::NothingNew { found: applied, newest }
             });
         };
+
         let hash = log.hash_at(applied).unwrap_or_default();
         let snapshot =
             Snapshot { last, hash, members: self.core.members_at(applied).clone(), state };
@@ -275,6 +276,7 @@ impl Snapshots {
         if offset == draft.bytes.len() as u64 {
             draft.bytes.extend_from_slice(&bytes);
         }
+
         let offset = draft.bytes.len() as u64;
         if offset < file_bytes {
             self.draft = Some(draft);
@@ -290,6 +292,7 @@ impl Snapshots {
         let header = file.split_to(length.saturating_add(RECORD_HEADER_BYTES).min(file.len()));
         let mut records = Records::default();
         records.add(&header);
+
         let header =
             SnapshotHeader::decode(&records.take_record()?.ok_or(SnapshotFault::Damaged)?)?;
         if (header.cluster, header.last) != (self.cluster, last) {

@@ -51,6 +51,7 @@ impl Start {
         };
         let mut records = Records::default();
         records.add(bytes);
+
         let mut record =
             || records.take_record().ok().flatten().ok_or_else(|| invalid("damaged bytes"));
         let text = record()?;
@@ -103,6 +104,7 @@ impl Start {
             #[cfg(feature = "mutants")]
                 bug: _,
         } = &mut self.config;
+
         let (boot, node, incarnation) = (&mut self.boot.0, &mut me.node.0, &mut me.incarnation.0);
         let mut numbers = named!(
             boot cluster node incarnation election_timeout_min_ns election_timeout_max_ns

@@ -146,6 +146,7 @@ fn a_read_is_confirmed_once_or_dropped_once() {
         node.read_index(Bytes::from_static(b"r")),
         Err(RequestError::NotLeader { leader: None })
     );
+
     settle(&mut node, &mut disk);
     node.campaign().expect("nobody leads");
     for _ in 0..2 {
@@ -154,6 +155,7 @@ fn a_read_is_confirmed_once_or_dropped_once() {
     }
     settle(&mut node, &mut disk);
     assert_eq!(node.core().role().kind(), RoleKind::Leader);
+
     node.read_index(Bytes::from_static(b"first")).expect("it leads");
     let ack = from_peer(&node, 2, Body::HeartbeatAck { tail: LogIndex(0), matched: LogIndex(0) });
     let ack = Message { envelope: Envelope { round: 1, ..ack.envelope }, ..ack };
@@ -162,10 +164,12 @@ fn a_read_is_confirmed_once_or_dropped_once() {
         node.ready().read_states,
         [ReadState { context: Bytes::from_static(b"first"), index: LogIndex(1) }]
     );
+
     node.read_index(Bytes::from_static(b"second")).expect("it leads");
     let higher = from_peer(&node, 3, Body::Heartbeat { commit: LogIndex(0) });
     let higher = Message { envelope: Envelope { term: Term(5), ..higher.envelope }, ..higher };
     node.step(higher).expect("of a later term");
+
     let ready = node.ready();
     assert_eq!(
         ready.dropped_reads,
@@ -183,6 +187,7 @@ fn a_storage_alone_is_enough_to_go_on() {
         RawNode::restart(&MemStorage::default(), LogIndex(0), 1).expect_err("empty"),
         RestartError::NeverStarted
     );
+
     let (mut node, mut disk) = (started(1), MemStorage::default());
     settle(&mut node, &mut disk);
     node.campaign().expect("nobody leads");
@@ -197,6 +202,7 @@ fn a_storage_alone_is_enough_to_go_on() {
     );
     assert_eq!(disk.entries(LogIndex(2), LogIndex(4)).map(|entries| entries.len()), Some(2));
     assert_eq!(disk.entries(LogIndex(2), LogIndex(5)), None);
+
     let mut node = RawNode::restart(&disk, LogIndex(2), 2).expect("it was started");
     assert_eq!(node.core().hard_state(), disk.hard_state());
     (0..40).for_each(|_| node.tick());
@@ -222,17 +228,20 @@ fn a_batch_is_one_write_and_one_append_with_an_outcome_each() {
     let commands = || ["a", "too large", "b"].map(|text| Bytes::from_static(text.as_bytes()));
     let refused: Vec<_> = node.propose_all(commands()).collect();
     assert_eq!(refused, [Err(RequestError::NotLeader { leader: None }); 3]);
+
     node.campaign().expect("nobody leads");
     settle(&mut node, &mut disk);
     [2, 2].into_iter().for_each(|from| {
         grant(&mut node, from);
         settle(&mut node, &mut disk);
     });
+
     let matched = from_peer(&node, 2, Body::Appended { matched: LogIndex(1) });
     node.step(matched).expect("it was asked for");
     settle(&mut node, &mut disk);
     let outcomes: Vec<_> = node.propose_all(commands()).collect();
     assert_eq!(outcomes, [Ok(LogId::new(1, 2)), Err(RequestError::TooLarge), Ok(LogId::new(1, 3))]);
+
     let ready = node.ready();
     assert_eq!(kinds(&ready.messages), ["append"], "node 3 has not answered the probe");
     let batch = ready.batch.as_ref().expect("the entries");
@@ -305,14 +314,17 @@ fn a_storage_that_was_read_back_is_as_good() {
         node.propose(Bytes::from_static(command)).expect("it leads");
     }
     settle(&mut node, &mut disk);
+
     let last = node.compact(LogIndex(4), Bytes::from_static(b"abc")).expect("it is applied");
     settle(&mut node, &mut disk);
     let (first, end) = (disk.first_index(), disk.last_index());
     assert_eq!((first, end, disk.term(LogIndex(1))), (LogIndex(3), LogIndex(5), None));
+
     let (start, boot) = disk.start().expect("it was started");
     let mut again = MemStorage::default();
     again.write(&Write::Start { config: Box::new(start.clone()), boot });
     again.write(&Write::HardState(disk.hard_state()));
+
     let head =
         LogId { term: disk.term(first.prev()).expect("the log's head"), index: first.prev() };
     again.write_snapshot(disk.snapshot().expect("a snapshot").clone(), head);

@@ -281,6 +281,7 @@ impl Progress {
         if self.checked.is_some_and(|(at, _)| at.is_within_ns(interval_ns, now)) {
             return None;
         }
+
         // The last entry shows any loss. But if a rejection was lost, the follower repeats it only
         // for the first one (`Gap`).
         let asks_for_last = !matches!(self.checked, Some((_, true)));
@@ -601,11 +602,13 @@ mod tests {
         assert!(!progress.heartbeat_answered(2, LogIndex(5)), "of an earlier round");
         assert!(progress.heartbeat_answered(3, LogIndex(5)));
         assert_eq!(progress.next, LogIndex(6));
+
         let mut slow = replicating();
         slow.sent(up_to(7));
         for round in 3..6 {
             slow.heartbeat_sent(round);
         }
+
         assert!(slow.heartbeat_answered(3, LogIndex(5)), "newer rounds do not hide it");
         let mut arrived = replicating();
         arrived.sent(up_to(7));

@@ -270,6 +270,7 @@ impl Progress {
         if shipment.offset == offset {
             return false;
         }
+
         if (shipment.offset..=shipment.next).contains(&offset) {
             (shipment.offset, shipment.heartbeats) = (offset, 0);
         } else {
@@ -281,6 +282,7 @@ impl Progress {
             }
             shipment.go_to(offset);
         }
+
         shipment.patience = TIMEOUT.0;
         if offset > shipment.furthest {
             shipment.patience =

@@ -284,6 +284,7 @@ impl Opening {
             // write could then tear both.
             self.rest.push_back(DiskOp::Sync { file: name(1 - self.files.older) });
         }
+
         let mut record = make(found, &self.recovered);
         // A file gets content only when its name is durable. An empty one is made anew, because no
         // later sync of the folder makes up for one that has failed.
@@ -293,6 +294,7 @@ impl Opening {
             self.rest.extend(len.map(|_| DiskOp::Remove { file: name(which) }));
             self.rest.push_back(DiskOp::Create { file: name(which) });
         }
+
         self.rest.extend(is_incomplete.then_some(DiskOp::SyncDir));
         if writes_both {
             // New files take their room now, because the disk may be full later.

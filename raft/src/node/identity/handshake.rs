@@ -157,12 +157,14 @@ impl Identity {
         if std::mem::take(&mut self.is_edited) && context.core.present_members().0 == LogIndex(0) {
             context.sink.out.observe(Observation::FirstMembersKept);
         }
+
         if self.settle_bootstrap(context.core) | (self.claimed != context.core.own_incarnation()) {
             self.claimed = context.core.own_incarnation();
             self.contacts.iter_mut().for_each(|contact| contact.has_answered = false);
             is_due = true;
         }
         self.note_renewals(context.core);
+
         for at in 0..self.contacts.len() {
             if let Some((greeting, claimed, _)) = self.contacts[at].heard.clone() {
                 // A refused node hears the objection when it greets again.
@@ -173,12 +175,14 @@ impl Identity {
                 );
             }
         }
+
         let is_settled = !matches!(self.record.bootstrap, Bootstrap::Proposed(_));
         self.judged_by =
             is_settled.then(|| (context.core.present_members().0, context.core.hard_state().term));
         if !is_due {
             return None;
         }
+
         self.due = context.now.plus_ns(context.config.timing.election_timeout_max_ns);
         if self.files.has_rested(context.now) || self.awaits_disk {
             self.save(context);
@@ -224,6 +228,7 @@ impl Identity {
         let known = self.record.known(member).copied();
         let contact = self.contact(member);
         contact.told = (position, applied);
+
         let heard = contact.heard.as_ref().map(|(greeting, ..)| greeting.history.present().tag);
         let opinion = objection.map(|(start, _)| start).or(heard).map(|start| Opinion {
             start,
@@ -238,6 +243,7 @@ impl Identity {
                 .find(|(node, _)| *node == member)
                 .map_or(LogIndex(0), |(_, at)| *at),
         });
+
         let (history, bootstrap) = (self.record.history.clone(), self.record.bootstrap.clone());
         let envelope = Envelope {
             cluster: context.config.cluster,
@@ -249,6 +255,7 @@ impl Identity {
             boot: self.tag(),
             ..Envelope::default()
         };
+
         let body = Body::Greeting {
             greeting: Box::new(Greeting {
                 purpose,
@@ -278,10 +285,12 @@ impl Identity {
         {
             return true; // The core refuses it, and says why.
         }
+
         if let Body::Greeting { greeting } = body {
             self.on_greeting(envelope.from, greeting, context);
             return false;
         }
+
         let (tag, has_met_anybody) = (
             envelope.boot,
             !self.record.known.is_empty() || self.contacts.iter().any(|met| met.heard.is_some()),
@@ -290,6 +299,7 @@ impl Identity {
             // A stand-in for a member, as in a test, answers with the envelope that it got.
             return true;
         }
+
         let greets = is_tag(tag) && !context.older.contains(&from);
         let contact = self.contact(from);
         let asked = contact.asked.map_or(0, |(_, count)| count);
@@ -306,6 +316,7 @@ impl Identity {
             }
             return !vouches;
         }
+
         if contact.asked.is_none_or(|(at, _)| {
             !at.is_within_ns(context.config.timing.heartbeat_interval_ns, context.now)
         }) {
@@ -331,6 +342,7 @@ impl Identity {
                 return self.greet(node, Purpose::Answers, Some((tag, objection)), context);
             }
         };
+
         if before != self.record.known(node).map(|known| known.start) {
             self.save(context);
         }
@@ -355,6 +367,7 @@ impl Identity {
         if is_genuine {
             self.take_news(node, greeting, opinion, context);
         }
+
         if greeting.purpose == Purpose::Asks && self.record.refused.is_none() {
             self.greet(node, Purpose::Answers, None, context);
         }
@@ -382,10 +395,12 @@ impl Identity {
                 digests.note_difference(from, differs_at, |alarm| sink.out.observe(alarm));
             }
         }
+
         if core.log().last().index == LogIndex(0) {
             // This node bootstraps nothing, even if its settings make it a quorum.
             core.know_committed(greeting.position.committed);
         }
+
         if let Some(sample) = greeting.applied {
             digests.offer(from, sample, |alarm| sink.out.observe(alarm));
         }
@@ -436,6 +451,7 @@ impl Identity {
             EmptiedFolderAccepted | OlderCopyAccepted,
             verdict = verdict.overlooked_by(context.config.bug)
         );
+
         if let Verdict::Refused(objection) = verdict {
             let contact = self.contact(node);
             let is_earlier = |heard: &Greeting| {
@@ -454,6 +470,7 @@ impl Identity {
             }
             return Err(objection);
         }
+
         if let Relation::Learns(first) = relation {
             self.learn_bootstrap(node, first, context);
         }

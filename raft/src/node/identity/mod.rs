@@ -188,6 +188,7 @@ impl<S: StateMachine> Node<S> {
                     identity.examine(from, message, context)
                 })
                 .unwrap_or(false);
+
         if is_admitted
             && matches!(
                 message.body,
@@ -252,6 +253,7 @@ impl<S: StateMachine> Node<S> {
         else {
             return None;
         };
+
         let Running { core, outbox, waiting, snapshots, digests, .. } = &mut **running;
         let sink = EffectSink { store: &mut self.store, outbox, waiting, snapshots, out };
         let result = work(
@@ -265,6 +267,7 @@ impl<S: StateMachine> Node<S> {
                 sink,
             },
         );
+
         if identity.record.refused.is_some() {
             identity.files.save(now, &mut identity.record, &mut self.store, out);
             self.phase = NodePhase::Refused;

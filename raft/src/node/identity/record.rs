@@ -93,11 +93,13 @@ impl Record {
         let owner = Owner { cluster: config.cluster, me: config.me };
         let generation = found.record.as_ref().map_or(0, |record| record.generation);
         let is_empty = log.last().index == LogIndex(0);
+
         // The files may have outlived their log. The new log is then another folder.
         let is_of_this_log =
             |record: &Record| record.owner == owner && (batches > 0 || record.batches <= 1);
         let mut random = Digest::new(boot.entropy);
         random.pair(boot.now.0, boot.number.0.into());
+
         let mut record = found.record.filter(is_of_this_log).unwrap_or_else(|| {
             let adopted_at = (batches > 0 || found.is_damaged).then_some(batches);
             let (history, first) = (
@@ -127,6 +129,7 @@ impl Record {
                 known: Vec::new(),
             }
         });
+
         if matches!(record.bootstrap, Bootstrap::Proposed(_)) {
             if is_empty {
                 record.first = config.membership.clone();
@@ -149,6 +152,7 @@ impl Record {
             starts.clear();
             number = number.saturating_add(STARTS_KEPT as u64);
         }
+
         random.u64(number);
         let [a, b, c, d, ..] = random.value().to_le_bytes();
         starts.push(Start {
@@ -201,6 +205,7 @@ impl Record {
                 to.number((*is_renewed).into());
             },
         );
+
         let fields = to.into_bytes();
         let len = u32::try_from(fields.len()).expect("a cluster has far fewer members");
         let mut bytes =
@@ -217,6 +222,7 @@ impl Record {
         if crc32c(fields) != u32::from_le_bytes(*checksum) {
             return None;
         }
+
         let from = &mut Reader::of(file.slice_ref(fields));
         let (generation, cluster) = (from.number()?, ClusterId(from.number()?));
         Some(Self {

@@ -55,6 +55,7 @@ impl Identity {
                     && !since.is_within_ns(patience_ns, now)
             })
         };
+
         let contact = self.contacts.iter_mut().find(waits)?;
         let (greeting, incarnation, _) = contact.heard.as_ref()?;
         let tag = greeting.history.present().tag;
@@ -64,6 +65,7 @@ impl Identity {
                 incarnation: *incarnation,
             });
         }
+
         // A higher number cannot stem from one lost renewal. It may be a mistake in the settings.
         let is_next = incarnation.0 <= members.latest_incarnation().0.saturating_add(1);
         (is_next && leader.plan.is_none() && members.contains(contact.node)).then_some(contact.node)

@@ -80,6 +80,7 @@ pub(super) fn judge(
         position: *position,
         is_renewed: false,
     };
+
     let Some(known) = known else {
         // A new member learns its incarnation from its first entries.
         let is_settled = |present| claimed >= present || position.committed.index > LogIndex(0);
@@ -88,6 +89,7 @@ pub(super) fn judge(
             standing.present.is_some_and(is_settled).then(|| new(Incarnation(0))),
         );
     };
+
     if known.is_renewed && known.folder == folder {
         let is_final = standing.committed > known.incarnation || standing.present.is_none();
         return (
@@ -95,6 +97,7 @@ pub(super) fn judge(
             None,
         );
     }
+
     if continues(history, claimed, known, standing) && !known.is_renewed {
         let present = standing.present.unwrap_or(known.incarnation);
         let incarnation =
@@ -110,6 +113,7 @@ pub(super) fn judge(
         let verdict = if present < known.since { Verdict::MayLead } else { Verdict::Counts };
         return (verdict, Some(Known { incarnation, position, ..new(known.since) }));
     }
+
     // Nothing counts that a node says who is no member, so it may have any folder.
     let Some(present) = standing.present else { return (Verdict::Counts, None) };
     if known.incarnation >= present.max(claimed) {
@@ -122,6 +126,7 @@ pub(super) fn judge(
             None,
         );
     }
+
     // A later incarnation has a new folder. It is remembered when both logs name that incarnation.
     let verdict = if claimed > present { Verdict::MayLead } else { Verdict::Counts };
     (verdict, (claimed == present).then(|| new(claimed)))
@@ -137,6 +142,7 @@ fn continues(history: &History, claimed: Incarnation, known: &Known, standing: S
         let lowest = known.incarnation.min(standing.stored).max(known.since);
         return claimed >= lowest && history.adopted_at.is_some_and(has_batches);
     }
+
     let mut later = history.starts.iter().skip_while(|start| start.number < known.start.number);
     match later.next() {
         Some(start) if start.number == known.start.number => {

@@ -200,6 +200,7 @@ impl<E: Env> Client<E> {
                 Err(TryRecvError::Closed) => {}
             }
         }
+
         let offer = Arc::new(Mutex::new(pending.is_none().then_some(request)));
         let deadline = self.env.now().plus_ns(patience_ns);
         let answer = tokio::select! {
@@ -356,6 +357,7 @@ impl<E: Env> Connector<E> {
                 None => Err(None),
             },
         };
+
         match first {
             Ok(connection) => Ok(connection),
             Err(Some(trouble)) => entered.await.unwrap_or(Err(trouble)),
@@ -445,6 +447,7 @@ impl<E: Env> Connector<E> {
                     None => break,
                 },
             }
+
             while let Ok(question) = self.questions.try_recv() {
                 self.ask(question, &mut next_id, &open, &mut bytes);
             }
@@ -496,12 +499,14 @@ impl<E: Env> Connector<E> {
             return;
         }
         let Some(request) = lock(&offer).take() else { return };
+
         *next_id += 1;
         if codec::encode_request(*next_id, &request, &self.options.codec, bytes).is_err() {
             // The request is longer than any server accepts, so it certainly had no effect.
             drop(answer.send(Reply::Refused(Refused::TooLarge)));
             return;
         }
+
         if let Some(open) = &mut *lock(open) {
             if open.len() >= self.options.requests_max {
                 // Callers that gave up have freed their places for others. Their entries here must
@@ -555,6 +560,7 @@ where
         cluster_pin.is_privileged,
         &mut bytes,
     );
+
     let said = async {
         stream.write_all(&bytes).await?;
         stream.flush().await
@@ -562,6 +568,7 @@ where
     if let Err(error) = said.await {
         return Handshake::failed(&error);
     }
+
     let mut receiver = Receiver::new(limits);
     let found = loop {
         match receiver.next() {

@@ -209,12 +209,14 @@ async fn survey_name<E: Env>(env: &E, name: &str, question: &Question) -> Vec<Si
             }];
         }
     };
+
     let asked =
         Vec::from_iter(addresses.iter().map(|address| sample(env, name, address, question)));
     let mut seen = all(asked).await.concat();
     if mutant!(OnlyFirstAddressAsked) {
         seen.truncate(1);
     }
+
     // A name such as `localhost` has addresses of both IP versions, and its node may listen at one
     // only.
     let version = |seen: &Sighting| seen.address.parse().ok().map(|at: SocketAddr| at.is_ipv4());
@@ -251,6 +253,7 @@ async fn visit<E: Env>(env: &E, address: &str, question: &Question) -> Result<Ca
             Abilities { told: question.told.clone(), ..Abilities::default() },
         )
     };
+
     let (mut card, stream, receiver) =
         dialling::reach_among(env, vec![address.to_owned()], timeout_ns, ask).await?;
     if let Some(cluster) =
@@ -290,6 +293,7 @@ async fn ask<E: Env>(
     {
         return Handshake::failed(&error);
     }
+
     match receive(&mut stream).await {
         Handshake::Right((Hello { cluster, from: Some(peer), boot, .. }, receiver)) => {
             let (cluster, told) =

@@ -102,6 +102,7 @@ impl<E: Env> ClusterClient<E> {
         if let Some(split) = cluster_pin::split(&answers) {
             return Err(format!("{split}; give the addresses of one cluster only"));
         }
+
         let Some((reached, status)) = probe::best(&answers) else {
             let troubles = Vec::from_iter(seen.iter().filter_map(|seen| seen.status().err()));
             return Err(if seen.is_empty() {
@@ -110,12 +111,14 @@ impl<E: Env> ClusterClient<E> {
                 troubles.join("; ")
             });
         };
+
         let mut entrances = Vec::from_iter(
             seen.iter()
                 .filter(|seen| seen.is_detour() && !mutant!(BalancerUnused))
                 .map(|seen| seen.name.clone()),
         );
         entrances.dedup();
+
         let cluster_pin = Arc::new(cluster_pin.through(entrances));
         status.origin.into_iter().for_each(|origin| _ = cluster_pin.origin.set(origin));
         let first = Member::connect(
@@ -127,6 +130,7 @@ impl<E: Env> ClusterClient<E> {
             ),
             &cluster_pin,
         );
+
         let client = Self::of_members(env.clone(), cluster_pin, vec![first], SESSIONS_MAX);
         client.shared.follow(status, Some(reached));
         Ok(client)
@@ -320,6 +324,7 @@ impl<E: Env> ClientState<E> {
         else {
             return;
         };
+
         let options = Options { node, address: address.to_owned(), ..first.options.clone() };
         match members.iter_mut().find(|member| member.options.node == node) {
             Some(known)

@@ -82,6 +82,7 @@ impl<E: Env> Member<E> {
                 | Request::FollowerQuery { .. }
                 | Request::LocalQuery { .. }
         );
+
         match &self.link {
             Link::Remote(client) if is_query => {
                 client

@@ -610,6 +610,7 @@ impl<E: Env> ClientState<E> {
                     Failure::OutOfTime(standing)
                 });
             }
+
             let next = lock(&self.route).next(now);
             let at = match next {
                 Next::Ask(at) => at,
@@ -630,6 +631,7 @@ impl<E: Env> ClientState<E> {
                     continue;
                 }
             };
+
             let timeout_ns = retry.timeout_ns(&self.cluster_pin.pace).min(until.0 - now.0);
             let member = Arc::clone(&lock(&self.members)[at]);
             retry.asked = at;
@@ -639,10 +641,12 @@ impl<E: Env> ClientState<E> {
             if lock(&self.route).on_response(at, now, answered_at, &answer) {
                 self.rerouted.notify_waiters();
             }
+
             if let Ok(Reply::Refused(Refused::NotLeader { leader: Some(leader) })) = answer {
                 // Rare steps are boxed, so that the future of each call stays small.
                 Box::pin(self.find(leader, &member, until)).await;
             }
+
             let is_unknown = matches!(answer, Ok(Reply::Unknown));
             match retry.on_response(answer) {
                 Verdict::Again => {
@@ -713,6 +717,7 @@ impl<E: Env> ClientState<E> {
             (None, Some(refused)) => format!("refuses ({refused:?})"),
             (None, None) => "has not answered in time, or was not asked".to_owned(),
         };
+
         let members = lock(&self.members);
         Standing(
             members

@@ -83,6 +83,7 @@ impl Route {
         if now < self.searching_until {
             return Next::Wait(self.searching_until);
         }
+
         let count = self.members.len();
         let rested = (0..count)
             .map(|step| (self.turn + step) % count)
@@ -91,6 +92,7 @@ impl Route {
             let earliest = self.members.iter().map(|member| member.rests_until).min();
             return Next::Wait(earliest.unwrap_or(LocalTime(u64::MAX)));
         };
+
         self.turn = at + 1;
         self.searching_until = now.plus_ns(SEARCH_NS);
         self.rest(at, now);

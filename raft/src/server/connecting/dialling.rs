@@ -183,6 +183,7 @@ where
                 None => Trouble::Connect { address, error: error.to_string() },
             },
         };
+
         if found.progress() >= trouble.progress() {
             trouble = found;
         }
@@ -253,6 +254,7 @@ impl<'a, E: Env> Race<'a, E> {
             if self.in_flight.is_empty() {
                 return None;
             }
+
             let more = self.waiting.len() > 0;
             tokio::select! {
                 biased;

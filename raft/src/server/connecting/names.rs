@@ -151,6 +151,7 @@ impl Names {
         let place = self.places.acquire().await;
         let found = (self.resolve)(name.clone()).await;
         drop(place);
+
         let answer = match found {
             Ok(addresses) if addresses.is_empty() => {
                 Err(Failed(io::ErrorKind::NotFound, "the name has no address".to_owned()))
@@ -158,6 +159,7 @@ impl Names {
             Ok(addresses) => Ok(in_turns(addresses)),
             Err(error) => Err(Failed(error.kind(), error.to_string())),
         };
+
         if let Some(known) = lock(&self.known).get_mut(&name) {
             known.in_flight = None;
             if let Ok(addresses) = &answer {

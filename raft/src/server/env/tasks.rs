@@ -88,6 +88,7 @@ impl<E: Env> Tasks<E> {
             live.tasks.insert(id, None);
             id
         };
+
         let ended = Ended { id, shared: Arc::clone(&self.shared) };
         // The two are dropped in this order, even if the task never begins. So the future has
         // released its resources before its end is reported.
@@ -96,6 +97,7 @@ impl<E: Env> Tasks<E> {
             let (future, _ended) = parts;
             future.await;
         });
+
         // The task may have ended on another thread by now. Then there is no handle to keep.
         let mut live = lock(&self.shared.live);
         let closed = live.closed;

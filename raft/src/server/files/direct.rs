@@ -50,6 +50,7 @@ impl Direct {
         {
             return Ok(false);
         }
+
         let written = self.copied(bytes).map(|copied| file.write_all_at(copied, offset));
         set_direct(file, false)?;
         let written = written.unwrap_or(Err(ErrorKind::InvalidInput.into()));
@@ -171,6 +172,7 @@ mod tests {
                     .contains(&memory.as_ptr().addr()),
             )
         };
+
         let maps =
             std::fs::read_to_string("/proc/self/smaps").expect("the mappings of this process");
         let mut lines = maps.lines().skip_while(|line| has_it(line) != Some(true));

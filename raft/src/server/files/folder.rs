@@ -130,6 +130,7 @@ impl Folder {
         let log = path.join(LOG);
         make(&log)?;
         check_writable(&log)?;
+
         let locks = vec![lock, lock_log(&log, File::try_lock)?];
         let (folder, log_folder) = (open_folder(&path)?, open_folder(&log)?);
         let last = last_boot(&path, &log)?;
@@ -138,6 +139,7 @@ impl Folder {
             folder.sync_all().map_err(failed(&path, "synced"))?;
             sync_above(&path)?;
         }
+
         let boot = next_boot(&path, last)?;
         // On a full disk, this makes the room for what follows. If there is no such file, nothing
         // was set aside.
@@ -454,6 +456,7 @@ mod tests {
             (segment(3).file_name(), 0, true),
             (snapshot::file_name(last), 1, true),
         ];
+
         files
             .iter()
             .for_each(|(name, byte, _)| fs::write(log.join(&*name.0), [*byte; 600]).unwrap());

@@ -151,6 +151,7 @@ mod tests {
             // The second file is used all the time.
             open.file(&names[1], null).unwrap();
         }
+
         assert_eq!(open.files.len(), IDLE_MAX);
         assert!(open.files[&names[0]].is_changed && open.files.contains_key(&names[1]));
         assert!(!open.files.contains_key(&names[2]));

@@ -115,6 +115,7 @@ impl PeersFile {
         let present = Addresses::from_iter(
             status.members.iter().filter_map(|member| Some((member.id, member.address.clone()?))),
         );
+
         if edited.is_empty() && present != self.known && status.member(status.id).is_some() {
             let text = String::from_iter(
                 present.iter().map(|(node, address)| format!("{node} {address}\n")),
@@ -179,6 +180,7 @@ fn parse(text: &str) -> Result<Addresses, (usize, String)> {
             [id, address] if is_address(address) => (id.parse().ok(), address),
             _ => (None, ""),
         };
+
         let Some(node) = node else {
             let found = content.escape_debug();
             return Err((
@@ -189,6 +191,7 @@ fn parse(text: &str) -> Result<Addresses, (usize, String)> {
                 ),
             ));
         };
+
         if addresses.insert(NodeId(node), address.to_owned()).is_some() {
             return Err((
                 number,

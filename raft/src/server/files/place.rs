@@ -52,10 +52,12 @@ impl Place {
         if !path.is_dir() {
             return Err(OpenError::NotAFolder { path, found: "a file" });
         }
+
         let is_server = |path: &Path| path.join(LOCK).exists() || path.join(BOOT).exists();
         if path.join(LOG).is_dir() || is_server(&path) {
             return Ok(Self { log: path.join(LOG), server: Some(path) });
         }
+
         // If the log is a link to another volume, the server's folder is above the link.
         let above = |log: &Path| {
             log.parent().filter(|above| log.ends_with(LOG) && is_server(above)).map(Path::to_owned)
@@ -94,6 +96,7 @@ impl Place {
             }
             _ => {}
         }
+
         let boot = self.last_boot().and_then(|last| folder::next_boot(server, last));
         let looks = [
             look(server.join(LOCK), "opened for writing"),
@@ -192,6 +195,7 @@ fn may_write(path: &Path) -> io::Result<()> {
         }
         Err(error) => return Err(error),
     };
+
     match accessat(CWD, there, access, AtFlags::EACCESS) {
         // The folder belongs to another user. The server may run as that user and have more rights.
         Err(Errno::ACCESS) if fs::metadata(above)?.uid() != rustix::process::geteuid().as_raw() => {

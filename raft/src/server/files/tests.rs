@@ -123,6 +123,7 @@ fn what_the_system_says_is_told_as_what_the_process_knows() {
         (&create, NotFound, DiskError::Io),
         (&DiskOp::List, NotFound, DiskError::Io),
     ];
+
     for (op, kind, expected) in cases {
         assert_eq!(disk_error(op, kind), expected, "{op:?}: {kind:?}");
     }

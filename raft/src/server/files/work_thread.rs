@@ -50,6 +50,7 @@ impl WorkThread {
             }
             queue
         });
+
         if let Err(mpsc::SendError(work)) = queue.send(work) {
             // There is no thread, so the runtime must do.
             runtime().spawn::<Boxed<'static, ()>>(Box::pin(async move { work() }));

@@ -176,6 +176,7 @@ impl<M: Replicated> Builder<M> {
             log: None,
             snapshots: None,
         };
+
         let settings = Settings {
             former_machine: M::former_name().filter(|_| name == UNNAMED),
             machine: name,

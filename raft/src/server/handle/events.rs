@@ -244,6 +244,7 @@ impl Hub {
             is_closed,
             reader: None,
         }));
+
         state.observers.push(Arc::downgrade(&queue));
         self.has_observers.store(true, Ordering::Release);
         Observer(queue)
@@ -378,6 +379,7 @@ impl<S: StateMachine + 'static> Tap<S> for Feeder<S> {
         if std::mem::replace(&mut self.members_since, since) != since {
             self.hub.publish(|| Event::Members(Member::all_of(members)));
         }
+
         let leader = core.leader();
         let leadership =
             Leadership { term: core.hard_state().term, leader, is_leader: leader == Some(self.me) };

@@ -100,6 +100,7 @@ impl Record {
         });
         to.optional(self.origin, |to, origin| _ = to.number(origin));
         to.number(self.voters as u64).number(self.is_restored.into());
+
         let fields = to.into_bytes();
         let bytes = [&MAGIC[..], &crc32c(&fields).to_le_bytes(), &fields].concat().into();
         [
@@ -171,6 +172,7 @@ pub(super) async fn open<E: Env>(env: &E) -> Result<Content, BuildError> {
         has_met_copy: len_of(COPIED).is_some(),
         has_joined: len_of(JOINED).is_some_and(|len| len > 0),
     };
+
     if len_of(MEMBER).is_none() {
         content.was_used = content.has_joined
             || files.iter().any(|(file, _)| {
@@ -198,6 +200,7 @@ pub(super) async fn open<E: Env>(env: &E) -> Result<Content, BuildError> {
         }
         return Ok(content);
     }
+
     // A server writes its identity files when its log exists, and before it says anything.
     content.was_used =
         content.has_joined || files.iter().any(|(file, _)| Owner::of(file) == Owner::Identity);
@@ -212,12 +215,14 @@ pub(super) async fn open<E: Env>(env: &E) -> Result<Content, BuildError> {
             path_of(env, MEMBER)
         )));
     }
+
     if len_of(NEXT).is_some() {
         execute(env, DiskOp::Remove { file: NEXT.into() }).await?;
     }
     if len_of(JOINED).is_none() {
         execute(env, DiskOp::Create { file: JOINED.into() }).await?;
     }
+
     if let Some(record) = content.record.as_ref().filter(|_| !content.was_used) {
         // The start that wrote the record may have failed to sync its names, and then no later sync
         // makes them durable.

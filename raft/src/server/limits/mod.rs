@@ -166,6 +166,7 @@ impl Limits {
             ("batch_requests_max", self.batch_requests_max),
             ("disk_ops_max", self.disk_ops_max),
         ];
+
         for (field, found) in counts {
             require(found > 0, field, found as u64, "more than 0")?;
             // Channels and semaphores panic above this limit.
@@ -176,6 +177,7 @@ impl Limits {
                 "at most an eighth of the largest number",
             )?;
         }
+
         require(self.disk_ops_max >= 3, "disk_ops_max", self.disk_ops_max as u64, "at least 3")?;
         require(self.batch_bytes_max > 0, "batch_bytes_max", self.batch_bytes_max, "more than 0")?;
         let waits = [

@@ -183,6 +183,7 @@ impl DiskQueue {
         if matches!(state.files, FolderUse::Leaving(_) | FolderUse::Released) {
             return Err(DiskError::Io);
         }
+
         if state.jobs.is_none() {
             let (jobs, queue) = mpsc::channel();
             let shared = Arc::clone(self);
@@ -298,6 +299,7 @@ impl DiskQueue {
                 *lock(&self.failure) = Some(failure);
                 return result;
             }
+
             if !has_waited {
                 tracing::warn!(
                     target: "squall", %failure, "a disk operation waits until a file can be opened"
@@ -333,6 +335,7 @@ impl DiskQueue {
                 None
             }
         };
+
         drop(state);
         self.released.notify_all();
         if before.is_some() {

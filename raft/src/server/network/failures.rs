@@ -46,9 +46,11 @@ impl Failures {
         ) {
             return;
         }
+
         let denial = Denial::of_error(error);
         let Some(left_out) = self.count((denial, error.kind()), now) else { return };
         let (node, remote) = (node.0, remote.unwrap_or("an unknown address"));
+
         // The error of TLS has details, such as the time at which a certificate expired.
         let cause = match denial.map(|denial| denial.to_string()) {
             Some(denial) if denial != error.to_string() => format!("{denial} ({error})"),

@@ -58,6 +58,7 @@ where
         .address
         .iter()
         .for_each(|address| link.shared.learn_address(link.peer, address));
+
     let (read_half, write_half) = tokio::io::split(stream);
     let read_side = Arc::new(ReadSide {
         heard_ns: AtomicU64::new(link.shared.env.now().0),
@@ -106,15 +107,18 @@ impl<S: StateMachine + Send + 'static, E: Env> Writer<'_, S, E> {
                 }
                 continue;
             }
+
             tokio::select! {
                 biased;
                 () = self.lanes.ready() => continue,
                 () = &mut beat => {}
             }
+
             let now = env.now();
             if self.is_deaf(now) {
                 return;
             }
+
             if silent {
                 codec::encode_ping(&mut self.bytes);
                 add(&self.shared.counters.frames_sent, 1);
@@ -192,6 +196,7 @@ impl<S: StateMachine + Send + 'static, E: Env> Writer<'_, S, E> {
         if self.is_deaf(now) {
             return false;
         }
+
         let deadline = now.plus_ns(limits.write_deadline_ns(self.bytes.len()));
         add(&self.shared.counters.bytes_sent, self.bytes.len() as u64);
         mutant!(self.shared, ReconnectResendsBatch, self.lanes.keep_batch(&self.bytes));

@@ -109,6 +109,7 @@ fn explain(answers: &Answers, timing: &Timing) -> String {
             Err(trouble) => write!(text, "{comma}node {node} does not answer ({trouble})"),
         };
     }
+
     if slowest_ns >= timing.election_timeout_min_ns {
         let min = Span(timing.election_timeout_min_ns);
         let _ = write!(

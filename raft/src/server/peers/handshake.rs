@@ -128,6 +128,7 @@ where
             )
         }
     };
+
     codec::encode_hello_with(abilities, &Hello { to, ..*ours }, &mut bytes);
     add(&shared.counters.frames_sent, 1);
     add(&shared.counters.bytes_sent, bytes.len() as u64);
@@ -165,6 +166,7 @@ where
                 return Err(io::Error::new(ErrorKind::InvalidData, cause));
             }
         }
+
         let received = receiver.buffer();
         let read = stream.read_buf(received).await?;
         add(&shared.counters.bytes_received, read as u64);

@@ -224,6 +224,7 @@ impl<S: StateMachine + Send + 'static, E: Env> Peer<S, E> {
                     self.pause(backoff).await
                 }
             };
+
             if identified.is_some() {
                 outage.ended(who, shared.env.now());
                 return identified;
@@ -279,6 +280,7 @@ impl<S: StateMachine + Send + 'static, E: Env> Peer<S, E> {
                 Err(trouble) => _ = first.get_or_insert(trouble),
             }
         }
+
         add(&self.shared.counters.dial_failures, 1);
         Err(first.unwrap_or_else(|| Trouble::Name {
             name: format!("node {}", self.id),

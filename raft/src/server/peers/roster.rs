@@ -95,16 +95,19 @@ impl<S: StateMachine + Send + 'static, E: Env> Roster<S, E> {
         if id == self.shared.me || peers.contains_key(&id) {
             return;
         }
+
         let slot = Arc::new(PeerSlot::new(Addresses::new(self.shared.peers.get(&id).cloned())));
         peers.insert(id, Arc::clone(&slot));
         self.shared.env.keep_descriptors(self.shared.limits.descriptors_kept(peers.len()));
         drop(peers);
+
         let lanes = Arc::new(Lanes::new(
             Breaker::new(self.shared.limits.breaker_failures),
             #[cfg(feature = "mutants")]
             self.shared.bug,
         ));
         self.shared.state().lanes.insert(id, Arc::clone(&lanes));
+
         let hello = Hello { to: id, ..self.hello };
         let peer = Peer {
             shared: Arc::clone(&self.shared),

@@ -117,6 +117,7 @@ impl Lanes {
         if !queues.has_room(&message, limits) {
             return add(&counters.dropped_full, 1);
         }
+
         match message.lane() {
             Lane::Control => queues.control.push_back(message),
             Lane::Bulk => {
@@ -124,6 +125,7 @@ impl Lanes {
                 queues.bulk.push_back(message);
             }
         }
+
         raise(&counters.backlog_messages_max, (queues.control.len() + queues.bulk.len()) as u64);
         let writer = queues.writer.take();
         drop(queues);

@@ -112,6 +112,7 @@ mod tests {
             Limits { batch_requests_max: 3, batch_bytes_max: 10, ..Limits::for_config(&config) };
         let waiting = Waiting::default();
         [4, 6, 1, 0, 0, 0, 0, 11, 10, 1].into_iter().for_each(|bytes| waiting.push(query(bytes)));
+
         let mut batches = Vec::new();
         loop {
             let (batch, more) = waiting.take(&limits);

@@ -41,10 +41,12 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         if let Request::Change(change) = request {
             return self.check_newcomers(change, reply_to);
         }
+
         let passage = self.passage(&request);
         if passage == Passage::Open {
             return Some((request, reply_to));
         }
+
         let refused = self.refusal(&request, passage);
         if matches!(passage, Passage::Unreadable | Passage::NoRoom)
             || matches!(refused, Refused::NotLeader { .. })
@@ -52,6 +54,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             reply_to.send(Answer::Reply(Reply::Refused(refused), None));
             return None;
         }
+
         let (this, until) =
             (self.this.upgrade()?, self.env.now().plus_ns(self.profile.scale.ns(HOLD_NS)));
         self.env.spawn(async move {
@@ -87,6 +90,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
                 );
             }
         }
+
         let (Body::Forward { command }, Some(gate)) = (body, &self.profile.gate) else {
             return true;
         };

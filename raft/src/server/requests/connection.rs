@@ -44,6 +44,7 @@ pub(in crate::server) async fn serve<S, E>(
     let (answers, waiting) = mpsc::channel(shared.limits.session_requests_max);
     let (share, pinged) = (shared.room.share(), Arc::new(Notify::new()));
     let is_older = !receiver.abilities().reads_second_format;
+
     // Not owned by the reader: after it has ended, the accepted requests are still answered.
     tasks.spawn(super::writer::send_all(
         Arc::clone(&shared),
@@ -53,6 +54,7 @@ pub(in crate::server) async fn serve<S, E>(
         Arc::clone(&pinged),
         is_older,
     ));
+
     let (env, idle_ns) = (shared.env.clone(), shared.limits.session_idle_ns);
     let mut idle = Idle::new(env.now(), idle_ns);
     let mut silence = std::pin::pin!(env.sleep_until(idle.doubted_at()));

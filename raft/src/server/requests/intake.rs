@@ -88,6 +88,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             };
             next.members().into_iter().filter(gains).find(|node| !is_known(node))
         };
+
         for (request, reply_to) in
             batch.extract_if(.., |(request, _)| unreachable(request).is_some())
         {
@@ -107,6 +108,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             });
             return None;
         }
+
         let mut open = |(request, reply_to)| {
             state.next_request += 1;
             let id = RequestId(state.next_request);
@@ -116,6 +118,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         if batch.len() > 1 {
             return Some(Input::Requests(batch.into_iter().map(open).collect()));
         }
+
         batch.into_iter().next().map(|asked| {
             let (id, request) = open(asked);
             Input::Request { id, request }

@@ -76,6 +76,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             (status.halted, status.role, status.leader) =
                 (Some(self.describe(&state, reason).to_string()), None, None);
         }
+
         for member in &mut status.members {
             let latest = if member.id == self.me {
                 self.profile.address.as_ref()
@@ -167,6 +168,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         else {
             return reply_to.send(Answer::Reply(Reply::Refused(Refused::Busy), None));
         };
+
         self.env.spawn(async move {
             let env = this.env.disk_beside().unwrap_or_else(|| this.env.clone());
             let len = PIECE_BYTES.min(u64::from(this.limits.codec.message_bytes_max) / 2);

@@ -51,11 +51,13 @@ pub(super) async fn send_all<S, E>(
                 return;
             }
         };
+
         // While a command takes its time, the client hears that the server is alive.
         let turn = if is_query { speaker.wait_for(shared.turn()).await } else { None };
         if is_query && turn.is_none() {
             return;
         }
+
         let mut batch = shared.answer(&mut due, turn).await;
         let Some(last) = batch.pop() else { continue };
         batch.iter_mut().for_each(|ready| speaker.encode(ready));
@@ -101,6 +103,7 @@ where
                 last.reply = self.shared.answer_one(&turn, *ticket, query).await;
             }
         }
+
         self.encode(&mut last);
         last.reply = Reply::Unknown;
         let sent = self.send().await;
@@ -172,6 +175,7 @@ where
         {
             gate.for_older_client(output);
         }
+
         if let Err(too_long) = codec::encode_reply(*id, reply, limits, &mut self.bytes) {
             add(&self.shared.counters.dropped_too_long, 1);
             // The client must not wait for it. Only a query is sure to have had no effect.

@@ -34,6 +34,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         else {
             return;
         };
+
         state.applies = true;
         match Arc::clone(&self.turns).try_acquire_owned() {
             Ok(turn) => {
@@ -96,6 +97,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             && state.node.applier().is_some_and(|applier| applier.witness().is_none());
         let Some(this) = self.this.upgrade().filter(|_| has_state) else { return Err(query) };
         let Some(job) = state.node.take_for_reading() else { return Err(query) };
+
         let (done, result) = oneshot::channel();
         self.env.work(0..0, move || {
             let result = (
@@ -127,6 +129,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
                 self.halt(&mut state, HaltReason::Panic);
             }
         }
+
         // The next job would take the state machine again before they get the lock.
         while state.inspectors > 0 {
             self.back.notify_all();

@@ -46,10 +46,12 @@ pub(in crate::server) async fn run_disk<S, E>(
             });
             Begun::begin(op, execute(&env, what)).await
         };
+
         let (op, result) = in_flight.end().await;
         if result.is_err() {
             shared.check_snapshot_store();
         }
+
         let is_stopped =
             poll_fn(|context| Poll::Ready(stops.as_mut().poll(context).is_ready())).await;
         let looks_ahead = !is_stopped;

@@ -208,12 +208,14 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             (snapshots, queue) = mpsc::channel(SNAPSHOT_OPS);
             queues.push((beside, queue));
         }
+
         let mut effects = Effects::default();
         #[cfg(feature = "mutants")]
         let bug = config.raft.bug;
         let me = config.raft.me.node;
         let leadership = Leadership::new(boot.now, config.raft.timing.election_timeout_max_ns);
         env.serve_cluster(config.raft.cluster);
+
         let has_snapshots = profile.gate.is_some() && config.machine.save(None).is_some();
         let boot_node = if env.has_log_store() { Node::boot_with_log_store } else { Node::boot };
         let mut node = boot_node(config, boot, &mut effects);
@@ -225,6 +227,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         if profile.snapshots_in_proportion {
             node.snapshot_in_proportion();
         }
+
         let open = BTreeMap::new();
         let (halted, stopping, applies) = (None, false, false);
         let (lanes, members_since) = (BTreeMap::new(), None);
@@ -245,6 +248,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             leadership,
             is_removed: false,
         };
+
         let shared = Arc::new_cyclic(|this| Self {
             me,
             env,
@@ -356,6 +360,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             accepted == 0,
             "found {accepted} requests that were read, and no task that serves them"
         );
+
         let is_idle = !state.applies && state.halted.is_none();
         ensure!(
             !is_idle || state.node.commands_waiting().is_none(),
@@ -365,6 +370,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             !is_idle || self.turns.available_permits() == 1,
             "found a task that keeps the state machine while it waits"
         );
+
         let (alarm_ns, deadline_ns) =
             (self.alarm.set_for_ns.load(Ordering::Acquire), state.deadline_ns());
         ensure!(
@@ -400,6 +406,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             }
             return;
         }
+
         for effect in effects.drain() {
             state.tap.effect(now, &effect);
             match effect {
@@ -487,6 +494,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
                 }
             }
         }
+
         state.effects = effects;
         state.queue_log_ops();
         for (id, query) in state.node.take_answerable() {
@@ -515,11 +523,13 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             self.profile.gate.iter().for_each(|gate| gate.doubt_members());
             report::log_members(self.me, since.0, core.membership());
         }
+
         if std::mem::replace(&mut state.is_removed, core.is_removed()) != state.is_removed
             && state.is_removed
         {
             report::log_removal(self.me, since.0);
         }
+
         match state.leadership.look(now, core.hard_state().term, core.leader()) {
             None => {}
             Some(News::Leads { leader, term, after_ns }) => {

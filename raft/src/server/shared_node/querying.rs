@@ -125,6 +125,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         else {
             return vec![self.answer_here(turn, to, &first).await];
         };
+
         let replies = match read.await {
             Ok((applied, Ok(outputs))) if self.halted().is_none() => {
                 let reply = |output: Result<Bytes, String>| match output
@@ -137,6 +138,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             }
             _ => vec![Reply::Refused(Refused::NotReady)],
         };
+
         let (state, now) = (&mut *self.state(), self.env.now());
         for (to, reply) in tickets.into_iter().zip(&replies) {
             state.tap.effect(now, &Effect::Reply { to, reply: reply.clone() });
@@ -160,12 +162,14 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             self.queried_ns.store(0, Ordering::Relaxed);
             self.env.pause_until(self.env.now().plus_ns(PAUSE_NS)).await;
         }
+
         // Before the lock, as in `handle`.
         let _told = self.report_panic();
         let state = &mut *self.state();
         if state.halted.is_some() {
             return Reply::Refused(Refused::NotReady);
         }
+
         let began = self.env.now();
         let effect = Effect::Reply { to, reply: state.node.answer(query) };
         let now = self.env.now();

@@ -41,6 +41,7 @@ pub fn export_stores(
             new.folder().display()
         )));
     }
+
     let old = member.files.folder();
     if files.contains(&MARKER.into()) != log.is_some() {
         let (found, expected) =
@@ -50,6 +51,7 @@ pub fn export_stores(
             old.display()
         )));
     }
+
     let log =
         log.map(|store| Export::begin(store, out.boot, &mut |op| new.execute(op))).transpose()?;
     // The built-in log refuses a folder with the marker, so a partial copy cannot pass for a
@@ -59,12 +61,14 @@ pub fn export_stores(
     for file in files.into_iter().filter(is_needed) {
         copy(&mut |offset| read(&mut member.files, file.clone(), offset), file.clone(), new)?;
     }
+
     if let Some(store) = snapshots {
         for (last, _) in store.list()? {
             let mut bytes = store.open(last, 0)?;
             copy(&mut |_| read_at_most(&mut bytes, READ_BYTES), file_name(last), new)?;
         }
     }
+
     log.map_or(Ok(()), |log| log.finish(&mut |op| new.execute(op)))?;
     [DiskOp::SyncDir, DiskOp::Remove { file: MARKER.into() }, DiskOp::SyncDir]
         .iter()

@@ -188,6 +188,7 @@ impl Open {
             .map_err(|id| invalid(format!("found entry {id} damaged, expected it intact")))?;
         self.content.save_start(&start)?;
         self.content.save_state(found.hard_state)?;
+
         if let Some(file) = self.read(SNAPSHOT)? {
             let damaged = || {
                 invalid(format!(

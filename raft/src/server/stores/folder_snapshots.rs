@@ -43,6 +43,7 @@ impl FolderSnapshots {
                 let _ = fs::remove_file(path.join(&*file.0));
             }
         }
+
         // A process may have died between a rename and its sync.
         sync(&path)?;
         sync_above(&path)?;

@@ -82,6 +82,7 @@ pub fn move_into_stores(
     let Some(last) = snapshot.filter(|_| is_unused && !mutant!(RestoreSkipsStores)) else {
         return Ok(());
     };
+
     let header = read_snapshot(last, &mut |op| folder.execute(op), |_| Ok::<(), SnapshotFault>(()))
         .map_err(|fault| io::Error::other(format!("{}: {fault}", file_name(last))))?;
     if let Some(store) = snapshots {
@@ -91,6 +92,7 @@ pub fn move_into_stores(
             }
         }
     }
+
     if let Some(store) = log {
         move_log(folder, boot, &header, store)?;
     }
@@ -111,6 +113,7 @@ fn move_log(
         files.contains(&MARKER.into()),
         files.iter().any(|file| matches!(Owner::of(file), Owner::Segment(_))),
     );
+
     match store.state()? {
         // The log is in the store. A member may have used it, and have lost its identity files to a
         // failed sync.
@@ -122,6 +125,7 @@ fn move_log(
         }
         _ => {}
     }
+
     if !list(folder)?.contains(&MARKER.into()) {
         let booted = BlockingWal::boot(Options::new(owner), boot, &mut |op| folder.execute(op));
         if booted.map_err(io::Error::other)?.1.log.last() != header.last {
@@ -132,6 +136,7 @@ fn move_log(
         }
         execute(folder, &DiskOp::Create { file: MARKER.into() })?;
     }
+
     execute(folder, &DiskOp::SyncDir)?;
     store.write(&batch)?;
     for file in

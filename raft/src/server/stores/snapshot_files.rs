@@ -124,6 +124,7 @@ impl SnapshotFiles {
                  others"
             )));
         }
+
         let is_fresh = !files
             .iter()
             .any(|(file, _)| &*file.0 == MARKER || matches!(Owner::of(file), Owner::Segment(_)));
@@ -133,6 +134,7 @@ impl SnapshotFiles {
         {
             tracing::warn!(target: "squall", %error, "the new node starts without a snapshot");
         }
+
         for (last, bytes) in self.store.list()? {
             cluster.map_or(Ok(()), |cluster| self.check_cluster(last, cluster))?;
             files.push((file_name(last), bytes));

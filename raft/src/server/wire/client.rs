@@ -416,6 +416,7 @@ impl TryFrom<ChangeMirror> for Change {
             addresses.len(),
             witnesses.len(),
         ];
+
         if let Some(count) = lists.into_iter().find(|count| *count > MEMBERS_MAX) {
             return Err(invalid(
                 "request.change",
@@ -423,6 +424,7 @@ impl TryFrom<ChangeMirror> for Change {
                 format!("at most {MEMBERS_MAX} nodes in each list"),
             ));
         }
+
         let address = |AddressMirror { node, address }| {
             let node = present("request.change.addresses.node", node)?;
             Ok::<_, WireError>((
@@ -430,6 +432,7 @@ impl TryFrom<ChangeMirror> for Change {
                 present("request.change.addresses.address", address)?,
             ))
         };
+
         let mut change = Self::default();
         (change.voters, change.learners, change.gone, change.renewed) =
             (nodes(voters), nodes(learners), nodes(gone), nodes(renewed));
@@ -476,6 +479,7 @@ impl ReplyMirror {
             Reply::HandedOver { to } => Told::HandedOver(to.0),
             Reply::NotHandedOver(why) => Told::NotHandedOver(why.into()),
         };
+
         Self {
             id: Some(id),
             told: Some(told),

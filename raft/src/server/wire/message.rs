@@ -544,6 +544,7 @@ pub(in crate::server) fn decode_message(
             format!("at most {ENTRIES_MAX}"),
         ));
     }
+
     let (mirror, bytes) = (MessageMirror::decode(payload.clone())?, payload);
     if mirror.said.is_none() && scan::greatest(bytes.as_ref()) > KINDS {
         return Ok(None);
@@ -644,6 +645,7 @@ impl TryFrom<MessageMirror> for Message {
             session: narrow("message.session", mirror.session)?,
             round: present("message.round", mirror.round)?,
         };
+
         let body: Body = present("message.said", mirror.said)?.try_into()?;
         if envelope.term < body.first_term() {
             return Err(invalid(
@@ -693,6 +695,7 @@ impl EntryMirror {
                 format!("at least {}, that of the entry before", before.term),
             ));
         }
+
         let index = LogIndex(present("message.append.entries.index", self.index)?);
         if before.index.0.checked_add(1) != Some(index.0) {
             return Err(invalid(
@@ -701,6 +704,7 @@ impl EntryMirror {
                 format!("the one after {}", before.index),
             ));
         }
+
         let payload = match present("message.append.entries.payload", self.payload)? {
             PayloadMirror::Noop(Nothing {}) => Payload::Noop,
             PayloadMirror::Command(bytes) => Payload::Command(super::own(bytes)),
@@ -726,6 +730,7 @@ impl TryFrom<ConfigurationMirror> for Configuration {
                 ));
             }
         }
+
         let nodes = |numbers: Vec<u64>| numbers.into_iter().map(NodeId);
         let roles =
             Self::from_parts(nodes(mirror.voters), nodes(mirror.outgoing), nodes(mirror.learners));
@@ -734,6 +739,7 @@ impl TryFrom<ConfigurationMirror> for Configuration {
             ConfigurationError::Duplicate(node) => invalid(FIELD, node.0, "each member once"),
         })?;
         let Some(details) = mirror.details else { return Ok(roles) };
+
         let count = details.members.len() as u64;
         roles
             .with_details(details.try_into()?)
@@ -762,6 +768,7 @@ impl TryFrom<DetailsMirror> for Details {
                 address: address.map(Into::into),
             })
         };
+
         Ok(Self {
             latest: Incarnation(narrow(
                 "message.append.entries.configuration.details.latest",

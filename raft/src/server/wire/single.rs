@@ -59,12 +59,14 @@ impl Message {
                 bytes.len()
             )));
         };
+
         if kind != Kind::Message {
             return Err(DecodeError::Invalid(format!(
                 "found a frame of kind {}, expected a message",
                 kind as u8
             )));
         }
+
         decode_message(payload)
             .map_err(|error| DecodeError::Invalid(error.to_string()))?
             .ok_or(DecodeError::Newer)

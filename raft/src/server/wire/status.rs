@@ -51,6 +51,7 @@ pub(super) fn encode(status: &Status) -> Bytes {
         number(to, member.breaker.map(|breaker| breaker as u64));
         number(to, member.differs_at.map(|index| index.0));
     });
+
     to.list(&status.problems, |to, problem| to.number(problem.kind as u64).text(&problem.text));
     for field in [
         status.version.map(u64::from),
@@ -60,6 +61,7 @@ pub(super) fn encode(status: &Status) -> Bytes {
     ] {
         number(to, field);
     }
+
     to.number(status.gossip.writes_second_format.into());
     number(to, status.gossip.compare_at.map(|index| index.0));
     to.optional(status.gossip.sample, |to, (index, fingerprint)| {
@@ -160,6 +162,7 @@ mod tests {
             breaker: Some(breaker),
             differs_at: Some(LogIndex(13)),
         };
+
         for role in ROLES {
             let older = Status {
                 cluster: ClusterId(1),
@@ -180,6 +183,7 @@ mod tests {
                 halted: Some("halted".into()),
                 ..Status::default()
             };
+
             let mut status = Status {
                 problems: ProblemKind::ALL
                     .iter()
@@ -197,6 +201,7 @@ mod tests {
                 },
                 ..older.clone()
             };
+
             let bytes = encode(&status);
             assert_eq!(
                 Vec::from_iter((0..bytes.len()).filter_map(|len| decode(bytes.slice(..len)))),

@@ -106,6 +106,7 @@ impl Opening {
                 format!("found an empty log store, expected the log that belongs to {file}");
             return Err(Stop { cause, ..missing });
         }
+
         if !self.options.initialize {
             let cause = format!(
                 "{PLACE} is empty: found no log, expected that of node {} of cluster {cluster}, or \
@@ -114,6 +115,7 @@ impl Opening {
             );
             return Err(Stop { cause, ..missing });
         }
+
         self.doing = "writing the first state";
         Ok(Next::Store(LogOp(Call::Write(LogBatch {
             records: Vec::new(),
@@ -133,6 +135,7 @@ impl Opening {
             }
             .into());
         }
+
         if found.me != expected.me {
             return Err(
                 StoreError::WrongNode { file, found: found.me, expected: expected.me }.into()
@@ -145,6 +148,7 @@ impl Opening {
             );
             return Err(Stop::new("the folder does not belong to the log store", cause));
         }
+
         let published = SnapshotHeader::decode(&state.snapshot)
             .ok()
             .filter(|header| header.last.index >= state.purged.index);
@@ -218,6 +222,7 @@ impl Opening {
                 | Owner::Unknown => {}
             }
         }
+
         if self.state.batches == 0 {
             // An earlier start may have failed to sync the marker's name, and then no later sync
             // makes it durable.

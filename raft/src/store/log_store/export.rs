@@ -53,6 +53,7 @@ impl<'a> Export<'a> {
             wal.write(new, |wal, id| wal.publish(id, header.last, header.encode().into()))
                 .map_err(io::Error::other)?;
         }
+
         wal.persist(Persist::HardState(state.hard_state), new).map_err(io::Error::other)?;
         let mut unread = state.kept();
         while !unread.is_empty() {

@@ -67,6 +67,7 @@ impl State {
             last,
             ..
         } = *self;
+
         let owner = [cluster.0, me.node.0, me.incarnation.0.into()];
         let vote = [term.0, vote.is_some().into(), vote.unwrap_or_default().0];
         let numbers = owner.into_iter().chain([batches]).chain(vote).chain([
@@ -96,6 +97,7 @@ impl State {
             }
             .into());
         }
+
         if version != VERSION || bytes.len() < STATE_BYTES {
             return Err(damaged());
         }
@@ -112,6 +114,7 @@ impl State {
             last: LogIndex(number(80)),
             snapshot: bytes.slice(STATE_BYTES..),
         };
+
         let is_sound = [32, 40, 72, 80].into_iter().all(|at| number(at) < NUMBERS_END)
             && state.purged.index <= state.last;
         if is_sound { Ok(state) } else { Err(damaged()) }
@@ -153,6 +156,7 @@ fn decode_record(index: u64, record: &Bytes) -> Result<Entry, Stop> {
     if !is_intact(record, RECORD_BYTES) || u64_at(record, 12) >= NUMBERS_END {
         return Err(damaged());
     }
+
     let id = LogId::new(u64_at(record, 12), u64_at(record, 4));
     if id.index.0 != index {
         return Err(Stop::damaged(format!(
@@ -160,6 +164,7 @@ fn decode_record(index: u64, record: &Bytes) -> Result<Entry, Stop> {
             id.index
         )));
     }
+
     let payload = record.slice(RECORD_BYTES..);
     let payload = match record[RECORD_BYTES - 1] {
         KIND_NOOP => Payload::Noop,

@@ -95,6 +95,7 @@ impl OutsideLog {
                 break;
             }
         }
+
         self.writing?;
         state.batches += 1;
         Some(LogOp(Call::Write(LogBatch { records, state: state.encode(), kept: state.kept() })))

@@ -73,6 +73,7 @@ impl Backup {
             file_bytes: self.zeros_to,
             ..*newest
         };
+
         // One write for both parts: the loss of a misdirected write is noticed only if something is
         // after it.
         let bytes = [&header.encode()[..], &self.frame].concat().into();
@@ -93,6 +94,7 @@ impl Backup {
         if header.previous != newest.segment.unique || header.identity != newest.identity {
             return Says::Nothing;
         }
+
         let FileHeader { chain, sequence, file_bytes: zeros_to, segment, .. } = header;
         // Frames of another segment have another seed.
         let at = Cursor { chain, sequence, ..Cursor::first(newest) };

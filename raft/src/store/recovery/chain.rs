@@ -43,6 +43,7 @@ impl Link {
                 expected: SECTOR,
             });
         };
+
         let header = match FileHeader::decode(sector) {
             Ok(header) => header,
             Err(HeaderFault::Newer(found)) => {
@@ -52,6 +53,7 @@ impl Link {
                 return Err(StoreError::Damaged { file, offset: 0, fault: Fault::FileHeader });
             }
         };
+
         let found = header.identity;
         if found.cluster != expected.cluster {
             return Err(StoreError::WrongCluster {
@@ -60,12 +62,14 @@ impl Link {
                 expected: expected.cluster,
             });
         }
+
         if found.me != expected.me {
             return Err(StoreError::WrongNode { file, found: found.me, expected: expected.me });
         }
         if header.segment != listed.segment {
             return Err(StoreError::WrongName { file, found: header.segment.file_name() });
         }
+
         if listed.bytes < header.file_bytes {
             return Err(StoreError::Cut { file, found: listed.bytes, expected: header.file_bytes });
         }

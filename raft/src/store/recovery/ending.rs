@@ -138,6 +138,7 @@ impl Recovery {
                 missing,
             });
         }
+
         if !self.replay.is_complete() {
             let Link { listed, header } = &self.chain.links()[0];
             return Err(StoreError::MissingSegment {
@@ -146,6 +147,7 @@ impl Recovery {
                 missing: header.previous,
             });
         }
+
         self.torn_end = tail.end;
         self.torn_bytes = tail.end.saturating_sub(self.reader.offset());
         match &mut self.last_frame {
@@ -218,6 +220,7 @@ impl Recovery {
         let kept = if is_missing { &self.backups[..] } else { &[] };
         let mut ops = self.removals(kept);
         ops.extend(self.folder.aside.iter().copied().map(bring_back));
+
         // This comes first, because a seal must not be durable before the name of the segment that
         // it refers to.
         ops.push_back(DiskOp::SyncDir);
@@ -228,6 +231,7 @@ impl Recovery {
             }
             Some(_) => {}
         }
+
         ops.extend(self.zeros_to(self.torn_end));
         ops.push_back(DiskOp::Sync { file: file() });
         ops

@@ -66,6 +66,7 @@ impl Folder {
                 Owner::Unknown => return Err(StoreError::UnknownFile { file: file.clone() }),
             }
         }
+
         if let Some(file) = without_log.filter(|_| folder.segments.is_empty()) {
             return Err(StoreError::UnknownFile { file: file.clone() });
         }

@@ -425,6 +425,7 @@ impl Recovery {
         if self.is_far {
             self.replay.let_go();
         }
+
         let mut held = self.pieces.take_held();
         loop {
             let cursor = self.reader.cursor();
@@ -433,6 +434,7 @@ impl Recovery {
             }) {
                 return self.end_segment();
             }
+
             let unread = if held.is_empty() { bytes } else { &held };
             match self.read_frame(unread) {
                 Step::Complete(frame) => self.replay(frame)?,
@@ -459,6 +461,7 @@ impl Recovery {
                     continue;
                 }
             }
+
             let kept = self.last_frame.as_mut().filter(|_| self.chain.is_at_end());
             if held.is_empty() {
                 let frame_bytes = usize::try_from(self.reader.offset() - cursor.offset)
@@ -612,6 +615,7 @@ impl Recovery {
             snapshots: mem::take(&mut self.folder.snapshots),
             snapshot_parts: mem::take(&mut self.folder.parts),
         };
+
         let closed = mem::take(&mut self.closed);
         Open {
             recovered,

@@ -98,6 +98,7 @@ impl Pieces {
             Piece::of(now, offset, self.end_of_piece(reader, offset).max(reader.offset() + needed))
         });
         let end = offset + piece.len;
+
         // If a piece ends with a frame, a rest shorter than a frame holds only a seal and zeros.
         let whole = self
             .whole_frames()

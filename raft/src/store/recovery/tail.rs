@@ -58,6 +58,7 @@ impl Tail {
             }
             Suspect::Unfinished => u64::MAX,
         };
+
         let len =
             usize::try_from(behind.saturating_sub(start)).unwrap_or(usize::MAX).min(read.len());
         let first_read = Bytes::copy_from_slice(&read[..len]);

@@ -14,6 +14,7 @@ impl Wal {
             log.task.is_some() || log.queue.is_empty() || log.holds_rotation,
             "found values that wait for the disk, and no write under way"
         );
+
         let (purged, last) = log.written_entries();
         for index in [purged.next(), last].into_iter().filter(|_| purged < last) {
             ensure!(
@@ -21,6 +22,7 @@ impl Wal {
                 "found no place on the disk for index {index}"
             );
         }
+
         // The places of the last purged segment stay until the next purge.
         let (found, most) = (log.places.segments(), self.segments() + 1);
         ensure!(found <= most, "found places in {found} segments, expected at most {most}");

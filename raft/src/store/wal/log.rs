@@ -115,6 +115,7 @@ impl Log {
             last,
             published,
         } = open;
+
         let io = IoId { boot, seq: 0 };
         let log = Self {
             closed,
@@ -217,19 +218,23 @@ impl Log {
         if self.queue.is_empty() {
             return None;
         }
+
         let (count, bytes_max) = self.measure_batch(options);
         let end = self.cursor.offset + bytes_max + SECTOR; // with room for a seal
         if end > options.segment_bytes && self.cursor.offset > SECTOR {
             return if self.holds_rotation { None } else { self.rotate(bytes_max, options) };
         }
+
         let frame = self.cursor.offset..self.cursor.offset + bytes_max;
         if let Some(range) = self.zeroing.ahead_of(frame, options.zero_ahead_bytes) {
             return self.zero(range);
         }
+
         #[cfg(feature = "mutants")]
         let has_hard_state = self.queue[..count]
             .iter()
             .any(|(_, item)| matches!(item, Item::Persist(Persist::HardState(_))));
+
         let write = self.write_batch(count);
         mutant!(
             options,
@@ -283,6 +288,7 @@ impl Log {
             }
             (count, body_bytes) = (count + 1, with_it);
         }
+
         if let (0, Some((_, Item::Purge { snapshot, .. }))) = (count, self.queue.first()) {
             (count, body_bytes) = (1, (RECORD_HEADER_BYTES + snapshot.len()) as u64);
         }
@@ -312,6 +318,7 @@ impl Log {
             );
             bytes
         };
+
         self.written.io = io;
         self.queue.drain(..count);
         assert!(
@@ -363,6 +370,7 @@ impl Log {
             purged,
             file_bytes: if options.preallocate { options.segment_bytes.max(room) } else { 0 },
         };
+
         let seal = self.writer.encode_seal(self.cursor, io, self.unique);
         let file = header.segment.file_name();
         let mut ops = segments::make(&header, &file);
@@ -409,6 +417,7 @@ impl Log {
             Ok(_) => Err(StoreError::UnexpectedReply { doing }),
             Err(error) => Err(StoreError::Disk { doing, error: *error }),
         };
+
         match (self.task.take().expect("an operation was under way"), result) {
             (Task::Batch { .. }, Ok(())) => unreachable!("a batch that was written was taken"),
             (Task::Batch { io, .. }, Err(_)) if mutant!(options, FailedAppendIgnored) => {

@@ -221,12 +221,14 @@ impl Wal {
         {
             self.repairs = Some(self.start_background_op(op, out));
         }
+
         if let WalState::Open(log) = &mut self.state
             && log.task.is_none()
             && let Some(write) = log.next(&self.options)
         {
             self.start(write, out);
         }
+
         if let WalState::Open(log) = &mut self.state
             && log.fetch.is_wanted()
             && let Some(read) = log.fetch.next(&log.places, log.written_entries().1)
@@ -365,6 +367,7 @@ impl Wal {
             }
             return None;
         }
+
         self.waiting_for = None;
         let outcome = match &mut self.state {
             WalState::Recovering(_) => self.recover(result, out),

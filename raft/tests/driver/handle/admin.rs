@@ -35,12 +35,14 @@ async fn an_operator_adds_demotes_promotes_and_replaces() {
     assert_eq!(members(&rafts[0]).await, format!("{THREE_VOTERS}, learner d:1"));
     assert_eq!(rafts[1].add("d:1").await, id);
     assert_eq!(rafts[1].add("d:1").await, Err(Failure::Change(ChangeError::Nothing)));
+
     let (_fifth, replaced) = tokio::join!(
         biased; wait(4), once_it_listens(async || rafts[2].replace("a:1", "e:1").await)
     );
     replaced.unwrap();
     rafts[1].change(Change::default().learner(rafts[1].id())).await.unwrap();
     drop(rafts);
+
     let (second, _third) =
         (hosts[1].start::<Notes>(&LIST).await, hosts[2].start::<Notes>(&LIST).await);
     assert_eq!(
@@ -95,12 +97,14 @@ async fn each_mistake_of_an_operator_has_its_error() {
     assert_says(a.remove("z:1").await.unwrap_err(), "found no member z:1, expected one of");
     assert_says(a.add("z:1").await.unwrap_err(), "cannot connect to z:1");
     assert_says(a.add("d:1").await.unwrap_err(), "d:1: found a member of cluster");
+
     let silent = c.id();
     drop(c);
     let is_missed = |raft: &Raft<Notes>| {
         raft.status().member(silent).unwrap().last_contact.is_some_and(|span| span.as_secs() >= 1)
     };
     until("that the leader misses it", || [&a, &b].into_iter().any(is_missed)).await;
+
     // An election on a busy machine hides the answer.
     let definite = async {
         loop {
@@ -110,6 +114,7 @@ async fn each_mistake_of_an_operator_has_its_error() {
             }
         }
     };
+
     let refusal = in_time("a refusal", definite).await;
     assert!(matches!(refusal, Failure::Change(ChangeError::Silent(_))), "{refusal}");
     assert!(matches!(a.hand_over_to(silent).await, Err(Failure::Handover(_))));

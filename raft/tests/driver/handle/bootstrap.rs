@@ -150,6 +150,7 @@ async fn a_name_that_resolves_late_and_in_part_and_a_number_found_one_cluster() 
                     .expect_nodes(3),
             )
         };
+
         let resolve = async {
             for step in 0..3 {
                 tokio::time::sleep(2 * SHORT).await;
@@ -271,15 +272,18 @@ async fn members_with_the_data_start_beside_a_first_node_that_has_begun_empty() 
     write(&first, "one").await;
     drop(first);
     a.wipe();
+
     // The members call it, and they have its list.
     let first =
         started(start(&a).tune_limits(|limits| limits.redial_max_ns = 20_000_000_000)).await;
     assert_eq!([notes(&first).await, notes(&second).await, notes(&third).await], ["one"; 3]);
+
     drop((first, second, third));
     a.wipe();
     let (empty, second, _third) =
         (started(start(&a)).await, started(start(&b)).await, started(start(&c)).await);
     assert_eq!([notes(&second).await, notes(&empty).await], ["one", ""]);
+
     let is_split =
         || second.status().problems.iter().any(|problem| problem.kind == ProblemKind::Split);
     until("that the status names the split", is_split).await;
@@ -377,6 +381,7 @@ async fn copies_that_meet_later_halt_and_keep_their_data() {
         .await
         .is_err()
     );
+
     tokio::join!(write(&first, "a"), write(&second, "b"));
     a.network.connect_all();
     for raft in [first, second] {
@@ -386,6 +391,7 @@ async fn copies_that_meet_later_halt_and_keep_their_data() {
         );
         raft.shutdown().await.unwrap_err();
     }
+
     let (_kept, joined) = tokio::join!(
         started(in_folder(&b, &paths[1]).join("a:1,b:1")),
         started(node(&a, &[], "a:1,b:1"))

@@ -49,9 +49,11 @@ async fn many_commands_take_effect_once_while_the_leader_changes() {
             counts
         })
     }));
+
     let mut counts = vec![write(&rafts[2], "under the first leader").await];
     let leader = async || rafts[2].client().unwrap().verify_leader().await.unwrap();
     let first = leader().await;
+
     // A leadership transfer may run out of time on a busy machine.
     in_time("another leader", async {
         while leader().await == first {
@@ -59,6 +61,7 @@ async fn many_commands_take_effect_once_while_the_leader_changes() {
         }
     })
     .await;
+
     has_changed.store(true, Ordering::SeqCst);
     for writer in writers {
         counts.extend(writer.await.unwrap());
@@ -96,6 +99,7 @@ async fn a_barrier_waits_for_a_command_that_is_accepted_and_not_yet_committed() 
         .await
         .unwrap()
         .within(LONG);
+
     let b = b.builder::<Notes>().join("a:1").learner().start().await.unwrap().within(LONG);
     write(&a, "first").await;
     let closed = gate.lock().await;
@@ -104,6 +108,7 @@ async fn a_barrier_waits_for_a_command_that_is_accepted_and_not_yet_committed() 
     })
     .await;
     assert!(matches!(b.within(SHORT).barrier().await, Err(Failure::OutOfTime(_))));
+
     drop(closed);
     b.barrier().await.unwrap();
     assert_eq!(
@@ -120,11 +125,13 @@ async fn a_read_waits_for_an_index_and_only_the_leader_is_verified() {
         assert_eq!(raft.read_with(Consistency::AtLeast(index), |notes| notes.0.len()).await, Ok(1));
         assert!(raft.wait_applied(index).await.unwrap() >= index);
     }
+
     let far = Consistency::AtLeast(squall_raft::LogIndex(index.0 + 1_000));
     assert!(matches!(
         rafts[0].within(SHORT).read_with(far, |_| ()).await,
         Err(Failure::OutOfTime(_))
     ));
+
     // A busy machine may cause an election at any time.
     loop {
         let verdicts = <[_; 3]>::from(tokio::join!(
@@ -153,6 +160,7 @@ async fn a_client_outside_applies_and_reads_with_types() {
         client.read::<Notes>("other".into()).await.unwrap_err(),
         "found no answer in `Machine::query` of Notes",
     );
+
     client.barrier().await.unwrap();
     assert!(
         rafts
@@ -161,6 +169,7 @@ async fn a_client_outside_applies_and_reads_with_types() {
             .collect::<Vec<_>>()
             .contains(&client.verify_leader().await.unwrap())
     );
+
     assert_eq!(
         client.command("no command of Notes").await,
         Err(Failure::Refused(Refused::Unreadable))
@@ -179,6 +188,7 @@ async fn a_read_that_panics_or_is_dropped_harms_nobody() {
             .unwrap_err()
             .is_panic()
     );
+
     let gate = Arc::new(Barrier::new(2));
     let (inside, (began, has_begun)) = (Arc::clone(&gate), tokio::sync::oneshot::channel());
     tokio::select! {
@@ -187,6 +197,7 @@ async fn a_read_that_panics_or_is_dropped_harms_nobody() {
         _ = raft.read(move |_| (began.send(()), inside.wait())) =>
             unreachable!("it waits at the gate"),
     }
+
     let open = tokio::task::spawn_blocking(move || gate.wait());
     assert_eq!((write(&raft, "one").await, notes(&raft).await.as_str()), (1, "one"));
     open.await.unwrap();
@@ -266,11 +277,13 @@ async fn snapshots_are_taken_by_entries_and_by_time_and_a_restart_reads_them() {
     }
     until("that it takes a snapshot", || raft.status().snapshot.index.0 > 0).await;
     raft.shutdown().await.unwrap();
+
     let builder = Raft::<Notes>::builder(&path).snapshot_interval(Duration::from_millis(20));
     let again = builder.start().await.unwrap().within(LONG);
     let index = again.apply("last".into()).await.unwrap().index;
     until("that it takes another one", || again.status().snapshot.index >= index).await;
     drop(again);
+
     let again = Raft::<Notes>::builder(&path).start().await.unwrap().within(LONG);
     assert_eq!(
         (again.id(), again.read(|notes| notes.0.concat().len()).await),
@@ -305,10 +318,12 @@ async fn a_state_machine_of_bytes_runs_on_stores_of_its_own() {
         );
         builder.log_store(log.clone()).snapshot_store(snapshots.clone()).start()
     };
+
     let raft = start().await.unwrap().within(LONG);
     raft.apply(Operation::Put { key: "sea".into(), value: "calm".into() }.encode()).await.unwrap();
     raft.snapshot().await.unwrap();
     raft.shutdown().await.unwrap();
+
     let raft = start().await.unwrap().within(LONG);
     let answer =
         raft.read(|kv| kv.query(&Operation::Get { key: "sea".into() }.encode())).await.unwrap();

@@ -56,6 +56,7 @@ async fn the_command_of_a_deposed_leader_is_unknown_and_never_reaches_its_succes
     for raft in &rafts {
         write(raft, "session").await;
     }
+
     let depose = async {
         loop {
             let old =
@@ -70,6 +71,7 @@ async fn the_command_of_a_deposed_leader_is_unknown_and_never_reaches_its_succes
             }
         }
     };
+
     let old = in_time("a lost leadership", depose).await;
     assert_fenced_out(&old).await;
     write(rafts.iter().find(|raft| raft.id() != old.id()).unwrap(), "new").await;

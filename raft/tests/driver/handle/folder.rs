@@ -76,6 +76,7 @@ async fn a_member_replaces_a_lost_file_and_can_then_restart() {
         raft.shutdown().await.unwrap();
         assert_eq!(notes(&start(&folder).await).await, "a b");
     };
+
     tokio::join!(
         case("removed", "snap", remove),
         case("rotten", "snap", |file| overwrite(file, 70)),
@@ -100,6 +101,7 @@ async fn a_member_without_its_log_or_its_identity_halts_and_creates_nothing() {
         assert!(raft.apply("c".to_owned()).await.is_err());
         assert_eq!(file.exists(), case == "replaced");
     };
+
     tokio::join!(
         case("gone", "wal", remove),
         case("replaced", "wal", replace_by_copy),
@@ -126,6 +128,7 @@ async fn files_that_need_an_operator_are_named_until_they_are_right() {
         before.map_or_else(|_| fs::remove_file(&file), |bytes| fs::write(&file, bytes)).unwrap();
         until("that the problem ends", || problem(&raft).is_none()).await;
     };
+
     tokio::join!(
         case("record", "log/member", "member is damaged"),
         case("boot", "boot", "squallctl wal repair"),

@@ -52,6 +52,7 @@ async fn nodes_join_at_the_same_time_through_any_member() {
         .await
         .unwrap()
         .within(LONG);
+
     write(&first, "one").await;
     first.snapshot().await.unwrap();
     let _second = b.start::<Notes>(&["a:1"]).await;
@@ -119,6 +120,7 @@ async fn a_start_that_is_given_up_at_any_moment_goes_on_at_the_next_one() {
             None => given_up += 1,
         }
     };
+
     assert!(given_up > 10, "{given_up}");
     assert_eq!(
         (members(&first).await.as_str(), notes(&second).await.as_str()),

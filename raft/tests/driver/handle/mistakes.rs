@@ -80,6 +80,7 @@ async fn a_join_address_of_nobody_or_of_another_cluster_disturbs_nobody() {
         refusal(b.builder::<Notes>().join("a:1").advertise("c:1")).await,
         "expected the address of this node",
     );
+
     drop(b.start::<Notes>(&["a:1"]).await);
     assert_says(refusal(b.builder::<Notes>().join("c:1")).await, "to which this folder belongs");
     let _second = b.start::<Notes>(&["a:1"]).await;

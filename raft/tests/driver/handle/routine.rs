@@ -146,12 +146,14 @@ async fn a_join_without_a_quorum_names_the_remedy_and_later_finds_a_member_that_
         .join_within(5 * SHORT)
         .start()
         .await;
+
     assert_says(unasked.unwrap_err(), "nobody has added it");
     drop(rafts.pop());
     until("that the leader steps down", || rafts[0].status().leader.is_none()).await;
     let failed =
         hosts[2].builder::<Notes>().join("a:1").join_within(SHORT).start().await.unwrap_err();
     assert_says(failed, "`squallctl wal revive`");
+
     drop(rafts);
     hosts[..2].iter_mut().for_each(|host| host.address = host.address.replace(":1", ":2"));
     let start = |at: usize| hosts[at].start::<Notes>(&["a:2", "b:2"]);
@@ -187,6 +189,7 @@ async fn members_learn_of_a_removal_that_no_log_has_any_more() {
         let gone = rafts.pop().unwrap().id();
         rafts[0].remove(gone).await.unwrap();
     }
+
     for raft in rafts {
         raft.snapshot().await.unwrap();
     }
@@ -194,6 +197,7 @@ async fn members_learn_of_a_removal_that_no_log_has_any_more() {
     for host in &hosts[2..4] {
         assert_eq!(end_of(host.builder()).await, Failure::Removed);
     }
+
     let stays = started(hosts[4].builder::<Notes>().keep_running_when_removed()).await;
     until("that it knows of its removal", || stays.status().is_removed).await;
     assert_eq!(write(&stays, "passed on").await, 1);
@@ -222,6 +226,7 @@ async fn operate(set: impl Fn(Builder<Notes>) -> Builder<Notes>) {
     for _ in 0..12 {
         write(&rafts[1], &"x".repeat(30_000)).await;
     }
+
     let outside = hosts[2].client().await;
     for (at, client) in
         rafts.iter().map(|raft| raft.client().unwrap()).chain([&outside]).enumerate()
@@ -240,6 +245,7 @@ async fn operate(set: impl Fn(Builder<Notes>) -> Builder<Notes>) {
         client.snapshot("b:1").await.unwrap();
         assert!(download(client).await.unwrap().len() > 360_000);
     }
+
     outside.replace("a:1", "d:1").await.unwrap();
     rafts[2].remove("b:1").await.unwrap();
     assert_eq!(members(&rafts[2]).await, "voter c:1, voter d:1");
@@ -409,6 +415,7 @@ async fn a_service_with_stores_of_its_own_starts_from_its_backup() {
     )
     .await;
     write(&old, "one").await;
+
     let backup = download(old.client().unwrap()).await.unwrap();
     old.shutdown().await.unwrap();
     for (has_log, has_snapshots) in [(true, true), (true, false), (false, true)] {

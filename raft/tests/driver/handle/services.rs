@@ -19,6 +19,7 @@ async fn reads_wait_for_an_entry_beside_a_member_that_is_cut_off() {
         others.iter().for_each(|other| hosts[cut].network.disconnect(LIST[cut], LIST[*other]));
         let writer = &members[others[0]];
         let last = writer.apply("first".to_owned()).await.unwrap();
+
         // They are more than a connection has places for.
         let read = |_| {
             let client = client.clone();
@@ -26,6 +27,7 @@ async fn reads_wait_for_an_entry_beside_a_member_that_is_cut_off() {
                 client.read_at_least::<Notes>(last.index.next(), "count".to_owned()).await
             })
         };
+
         let reads = Vec::from_iter((0..300).map(read));
         client.apply::<Notes>("second".to_owned()).await.unwrap();
         for read in reads {
@@ -34,6 +36,7 @@ async fn reads_wait_for_an_entry_beside_a_member_that_is_cut_off() {
         }
         others.iter().for_each(|other| hosts[cut].network.connect(LIST[cut], LIST[*other]));
     }
+
     let far = squall_raft::LogIndex(1 << 40);
     assert!(matches!(client.within(SHORT).wait_applied(far).await, Err(Failure::OutOfTime(_))));
     assert_eq!(write(&members[0], "last").await, 7);

@@ -14,17 +14,20 @@ async fn the_status_shows_a_peer_that_is_gone_also_from_outside() {
     let (client, gone) = (hosts[0].client().await, c.id());
     drop(c);
     write(&a, "one").await;
+
     let misses = |raft: &Raft<Notes>| {
         let peer = raft.status().member(gone).cloned().unwrap();
         peer.lag > Some(0) && peer.last_contact > Some(SHORT) && peer.breaker == Some(Breaker::Open)
     };
     until("that the leader shows it", || misses(&a) || misses(&b)).await;
+
     let status = client.status("b:1").await.unwrap();
     assert_eq!(
         (status.id, status.machine.as_deref(), status.members.len()),
         (b.id(), Some("Notes"), 3)
     );
     assert_says(&status, &format!("node {} of cluster {}: ", b.id(), status.cluster));
+
     let all = client.statuses().await;
     assert_eq!(all.iter().filter(|(.., status)| status.is_ok()).count(), 2);
     assert_says(all.iter().find(|(id, ..)| *id == gone).unwrap().2.as_ref().unwrap_err(), "c:1");
@@ -56,11 +59,13 @@ async fn the_leadership_is_a_stream_that_ends_with_its_member() {
     hosts[0].network.isolate("a:1");
     until("that it steps down", || rafts[0].status().leader.is_none()).await;
     assert!(matches!(rafts[0].within(SHORT).wait_for_leader().await, Err(Failure::OutOfTime(_))));
+
     rafts[0].shutdown().await.unwrap();
     let mut seen = Vec::new();
     while let Some(leadership) = stream.next().await {
         seen.push(leadership);
     }
+
     assert!(seen.is_sorted_by_key(|leadership| leadership.term), "{seen:?}");
     assert!(seen.iter().filter(|leadership| leadership.is_leader).count() >= 2, "{seen:?}");
     assert_eq!(seen.last().unwrap().leader, None);

@@ -111,6 +111,7 @@ async fn ordinary_values_come_back_from_commands_answers_and_large_snapshots() {
         Value::Target(Target::Host { ip: [10, 0, 0, 4].into() }),
         (0..300).fold(Value::Update(None), |below, _| Value::Chain(vec![below])),
     ];
+
     for first in [IN_PIECES, 1] {
         let [host] = hosts();
         let raft = host.start::<Values>(&[]).await;
@@ -150,6 +151,7 @@ async fn a_state_that_cannot_be_read_back_makes_no_snapshot_and_no_backup_until_
         })
         .await;
     };
+
     tokio::join!(
         refuses(1, 2, Command::Careless(2), "missing field `list`"),
         refuses(1, 1, Command::Unread(1), "unknown variant"),

@@ -161,6 +161,7 @@ async fn a_snapshot_that_has_waited_is_taken_when_the_older_member_is_gone() {
     })
     .await;
     assert_eq!(new.status().snapshot.index.0, 0);
+
     new.remove(old.id()).await.unwrap();
     until("that it is taken", || {
         new.status().snapshot.index.0 > 100 && new.status().problems.is_empty()
@@ -296,6 +297,7 @@ async fn a_start_refuses_a_newer_snapshot_and_keeps_it() {
         .await
         .unwrap()
         .within(LONG);
+
     new.apply(ADD_ONE).await.unwrap();
     new.snapshot().await.unwrap();
     new.shutdown().await.unwrap();

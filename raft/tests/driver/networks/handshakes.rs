@@ -83,6 +83,7 @@ async fn the_log_names_each_cause_once() {
         &mut misdirected,
     );
     drop(send(&network, b"").await);
+
     for (bytes, cause) in [
         (&b"GET / HTTP/1.0\r\n\r\n"[..], "frame magic"),
         (b"\x16\x03\x01\x00\x07 hello ", "it demands TLS, and TLS is off here"),

@@ -70,10 +70,12 @@ async fn the_latest_call_decides_about_a_link() {
         }
         works
     };
+
     network.disconnect("a", "b");
     assert_eq!(works().await, [0, 0, 1, 1, 1]);
     network.disconnect_all();
     assert_eq!(works().await, [0, 0, 0, 0, 1]);
+
     network.connect("b", "a");
     network.connect("b", "c");
     assert_eq!(works().await, [1, 1, 0, 1, 1]);

@@ -49,6 +49,7 @@ async fn raft_shares_its_port_with_another_protocol() {
         reaches_the_user(Tcp::default(), node.address(), &mut others, bytes).await;
         write_and_read(&client, "shared").await;
     }
+
     let unchanged = ClusterClient::new(Native::without_disk(), CLUSTER, &cluster.addresses);
     in_time("an answer", async { while unchanged.command("any").await.is_err() {} }).await;
     assert_eq!(node.stats().malformed, 0);

@@ -57,6 +57,7 @@ pub async fn only_the_operator_operates(
         reply => panic!("found {reply:?}, expected the members"),
     };
     until("a leader that has committed an entry", || committed(node) > 0).await;
+
     let change = Request::Change(Change::default().at(NodeId(1), "moved:1"));
     let requests = [
         Request::Campaign,
@@ -67,6 +68,7 @@ pub async fn only_the_operator_operates(
     for request in requests.clone() {
         assert_eq!(ask(client, request).await, Reply::Refused(Refused::NotAllowed));
     }
+
     assert!(!has_moved().await);
     for request in requests {
         assert_ne!(ask(operator, request).await, Reply::Refused(Refused::NotAllowed));

@@ -55,6 +55,7 @@ async fn a_writer_that_never_rests_sees_that_nobody_answers() {
     setup.limits.control_messages_max = 2;
     setup.limits.keepalive_ns = 50 * MS;
     setup.limits.idle_ns = 200 * MS;
+
     let (server, outside) = start(&setup, "never-rests").await;
     let mut raw = stuck(&server, &outside).await;
     // The test reads less than one heartbeat per heartbeat sent, so another one always waits when a
@@ -73,6 +74,7 @@ async fn a_writer_that_never_rests_sees_that_nobody_answers() {
              write"
         );
     }
+
     assert_eq!((server.stats().idle_closed, server.stats().write_timeouts), (1, 0));
     assert_eq!(
         in_time("a shutdown", server.shutdown()).await,
@@ -96,6 +98,7 @@ async fn a_stuck_write_gives_way_to_a_new_connection() {
         until("that the old reader is gone", || server.live_tasks() == TASKS).await;
         old = new;
     }
+
     assert_eq!(
         in_time("a shutdown", server.shutdown()).await,
         Shutdown { drained: true, tasks_left: 0 }

@@ -116,10 +116,12 @@ async fn what_was_asked_over_a_broken_connection_is_lost_and_the_next_one_serves
                 }
             }
         });
+
         let (id, request) = hear_request(&mut raw).await;
         assert_eq!(request, question(round));
         reply(&mut raw, id, &Reply::Forgotten).await;
         assert_eq!(in_time("an answer", asking).await.unwrap(), Reply::Forgotten);
+
         let lost = spawn(&client, round);
         hear_request(&mut raw).await;
         drop(raw);
@@ -184,6 +186,7 @@ async fn what_no_server_would_take_is_refused_before_it_is_sent() {
     });
     let mut raw = pretender.welcome().await;
     assert_eq!(in_time("an answer", refused).await.unwrap(), Ok(Reply::Refused(Refused::TooLarge)));
+
     let asked = spawn(&client, 1);
     let (id, _) = hear_request(&mut raw).await;
     reply(&mut raw, id, &Reply::Forgotten).await;
@@ -204,16 +207,19 @@ async fn no_more_requests_wait_than_may() {
     for _ in 0..4 {
         ids.push(hear_request(&mut raw).await.0);
     }
+
     let more = tokio::time::timeout(Duration::from_millis(100), raw.hear()).await;
     assert!(more.is_err(), "found {more:?}, expected that the others wait");
     // A reply makes room for one request.
     reply(&mut raw, ids[0], &Reply::Forgotten).await;
     hear_request(&mut raw).await;
+
     // A caller that gives up makes room too.
     asked.retain(|caller| !caller.is_finished());
     for caller in asked {
         caller.abort();
     }
+
     let asked: Vec<_> = (20..24).map(|number| spawn(&client, number)).collect();
     let mut answered = 0;
     while answered < 4 {
@@ -223,6 +229,7 @@ async fn no_more_requests_wait_than_may() {
             answered += 1;
         }
     }
+
     for caller in asked {
         assert_eq!(in_time("an answer", caller).await.unwrap(), Ok(Reply::Forgotten));
     }
@@ -237,17 +244,20 @@ async fn a_dropped_client_leaves_no_task_whatever_it_was_doing() {
     // connection attempts.
     drop(pretender.client());
     no_task_is_left().await;
+
     let client = pretender.client();
     let greeting = pretender.accept().await;
     drop(client);
     no_task_is_left().await;
     drop(greeting);
+
     let client = Arc::new(pretender.client());
     let asked = spawn(&client, 1);
     let mut serving = pretender.welcome().await;
     hear_request(&mut serving).await;
     asked.abort();
     assert!(asked.await.unwrap_err().is_cancelled());
+
     drop(client);
     no_task_is_left().await;
     assert_eq!(serving.hear().await, None);

@@ -182,6 +182,7 @@ async fn three_servers_elect_replicate_and_take_one_back() {
         })
         .await;
     }
+
     let reply = cluster.ask(&crate::kit::get("key")).await;
     assert_eq!(value(&reply).as_deref(), Some(&sequence.to_le_bytes()[..]));
     cluster.end().await;
@@ -197,6 +198,7 @@ async fn simultaneous_dials_come_to_rest() {
         cluster.clients.clear();
         let settled = cluster.settled().await;
         assert!(settled.iter().all(|connections| *connections >= 2), "{settled:?}");
+
         until("no task but these", || cluster.running().all(|server| server.live_tasks() == TASKS))
             .await;
         for server in cluster.running() {
@@ -208,6 +210,7 @@ async fn simultaneous_dials_come_to_rest() {
             );
             assert_eq!(stats.reconnects, stats.connections - 2);
         }
+
         for at in 0..3 {
             cluster.shut_down(at).await;
         }
@@ -224,6 +227,7 @@ async fn a_new_boot_of_a_peer_replaces_the_old_one() {
     let mut setup = Setup::with_learner(&nobody);
     setup.limits.idle_ns = HOUR;
     setup.limits.write_ns = HOUR;
+
     let server = setup.start(&folder.join("node")).await;
     let mut old: Option<Raw> = None;
     for boot in 1..=5 {
@@ -242,6 +246,7 @@ async fn a_new_boot_of_a_peer_replaces_the_old_one() {
         let stats = server.stats();
         assert_eq!((stats.connections, stats.reconnects), (boot.into(), u64::from(boot) - 1));
     }
+
     drop(old);
     assert_eq!(
         in_time("a shutdown", server.shutdown()).await,

@@ -77,6 +77,7 @@ async fn every_way_to_read_shows_what_was_written() {
             assert_eq!(names(&client.reading(reading)).await.len(), round + 1, "{reading:?}");
         }
     }
+
     let get = Operation::Get { key: Bytes::from_static(b"key") }.encode();
     let mut applied: Vec<u64> = Vec::new();
     for _ in 0..2 {
@@ -84,6 +85,7 @@ async fn every_way_to_read_shows_what_was_written() {
             in_time("an answer", client.local_query(get.clone())).await.expect("two members").0.0,
         );
     }
+
     assert!(applied.iter().all(|index| *index > 12), "{applied:?}");
     cluster.boot(2).await;
     drop(client);
@@ -111,6 +113,7 @@ async fn a_rolling_restart_is_survived_and_each_command_is_carried_out_once() {
             })
         })
         .collect();
+
     for at in 0..3 {
         let before = names(&client).await.len();
         until("progress", || !workers.iter().any(tokio::task::JoinHandle::is_finished)).await;
@@ -118,6 +121,7 @@ async fn a_rolling_restart_is_survived_and_each_command_is_carried_out_once() {
         while names(&client).await.len() < before + 10 {}
         cluster.boot(at).await;
     }
+
     stop.send_replace(true);
     let mut done = Vec::new();
     for worker in workers {
@@ -148,6 +152,7 @@ async fn commands_may_be_dropped_at_any_point() {
             task.abort();
         }
     }
+
     let names = names(&client).await;
     assert!(names.windows(2).all(|pair| pair[0] < pair[1]), "one was carried out twice: {names:?}");
     assert!(certain.iter().all(|name| names.contains(name)));
@@ -162,6 +167,7 @@ async fn wrong_addresses_keep_nobody_from_the_right_one_and_are_named() {
     let setup = Setup::with_learner(&learner);
     let server = setup.start(&folder("wrong-addresses").join("node")).await;
     leads(&server, 1).await;
+
     let mute = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let [server_at, mute_at] =
         [server.address().to_owned(), mute.local_addr().unwrap().to_string()];
@@ -169,6 +175,7 @@ async fn wrong_addresses_keep_nobody_from_the_right_one_and_are_named() {
         client(&[server_at.clone(), server_at, nobody, "unknown:7000".to_owned(), mute_at]);
     in_time("an answer", client.command(append("name"))).await.expect("a leader");
     assert_eq!(client.leader(), Some(NodeId(1)));
+
     until("that all is known", || client.troubles().len() == 4).await;
     let troubles: Vec<(NodeId, Trouble)> = client.troubles().into_iter().collect();
     assert!(
@@ -183,6 +190,7 @@ async fn wrong_addresses_keep_nobody_from_the_right_one_and_are_named() {
         ),
         "{troubles:?}"
     );
+
     drop(client);
     assert_eq!(in_time("a shutdown", server.shutdown()).await.tasks_left, 0);
     no_task_is_left().await;
@@ -196,12 +204,14 @@ async fn another_cluster_is_named_at_once() {
         ClusterClient::new(env(), ClusterId(8), &addresses).within(Duration::from_secs(3_600));
     let failure = in_time("a failure", client.command(append("name"))).await.unwrap_err();
     assert!(matches!(failure, Failure::NoMember(_)), "{failure:?}");
+
     let expected = format!(
         "{}: found member 1 of cluster {}, expected member 1 of cluster 8",
         server.address(),
         CLUSTER.0
     );
     assert!(failure.to_string().ends_with(&expected), "{failure}");
+
     let nobody = ClusterClient::new(env(), CLUSTER, &BTreeMap::new());
     let failure = nobody.query(append("name")).await.unwrap_err();
     assert!(failure.to_string().ends_with("no address was given"), "{failure}");
@@ -256,6 +266,7 @@ async fn a_command_without_an_answer_stays_unknown_if_a_stranger_takes_the_addre
     reply(&mut raw, id, &Reply::Registered { session: SessionId(1) }).await;
     hear_request(&mut raw).await;
     drop(raw);
+
     let answer_as_stranger = async {
         loop {
             reply(&mut pretender.accept().await, 1, &Reply::Unknown).await;
@@ -279,6 +290,7 @@ async fn a_leader_that_has_joined_later_is_found_by_its_address_in_the_log() {
         setup.raft.membership = Configuration::of_voters([NodeId(1)]).expect("a voter");
         servers.push(setup.start(&folder.join(format!("node-{id}"))).await);
     }
+
     let client = client(&[addresses[0].clone()]);
     let put = || Operation::Put { key: "k".into(), value: "v".into() }.encode();
     in_time("an answer", client.command(put())).await.expect("a leader");

@@ -37,6 +37,7 @@ fn with_few_files(story: impl Future<Output = ()>) {
             tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
         return runtime.block_on(story);
     }
+
     let program = std::env::current_exe().expect("this program");
     let output = Command::new(program)
         .args(["--exact", &test_name(), "--nocapture"])

@@ -34,6 +34,7 @@ async fn a_start_right_behind_a_drop_works(test: &str) {
     let [listen] = addresses::<1>();
     let setup = Setup { listen, ..Setup::single() };
     drop(start(&setup, &node).await);
+
     let client = connect(&client_env(&folder), 1, &setup.listen);
     for round in 0..10_u8 {
         let server = start(&setup, &node).await;
@@ -53,6 +54,7 @@ async fn a_start_right_behind_a_drop_works(test: &str) {
         drop(server);
         drop(start(&setup, &node).await);
     }
+
     let server = start(&setup, &node).await;
     assert_eq!(read(&client, "round").await, Some(Bytes::from_static(&[9])));
     drop((server, client));

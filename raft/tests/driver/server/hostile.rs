@@ -291,6 +291,7 @@ async fn what_is_cut_off_is_counted_and_forgotten() {
                 .await;
         }
     }
+
     siege.is_served().await;
     let request = request_bytes(7, &get("key"));
     let long = request_bytes(7, &Request::Query { query: Bytes::from(vec![1; 100_000]) });
@@ -304,6 +305,7 @@ async fn what_is_cut_off_is_counted_and_forgotten() {
         siege.is_cut_off(what, as_whom, bytes).await;
         siege.is_served().await;
     }
+
     // A stream that ends between two frames is not cut off.
     let before = siege.server.stats();
     for (as_whom, bytes) in [(As::Stranger, &b""[..]), (As::Client, &[]), (As::Member, &[])] {
@@ -312,6 +314,7 @@ async fn what_is_cut_off_is_counted_and_forgotten() {
         raw.finish().await;
         raw.hear_the_end().await;
     }
+
     siege.is_served().await;
     let after = siege.server.stats();
     assert_eq!((after.cut_off, after.malformed), (before.cut_off, before.malformed));
@@ -333,6 +336,7 @@ fn arbitrary_bytes_cost_one_connection_at_most() {
                 |(kind, payload)| framed(Kind::of_number(kind).unwrap_or(Kind::Ping), &payload)
             ),
     ];
+
     let config = Config { failure_persistence: None, ..squall_effort::cases(48) };
     let result = TestRunner::new(config).run(
         &(whom, prop::collection::vec(piece, 0..6)),
@@ -350,6 +354,7 @@ fn arbitrary_bytes_cost_one_connection_at_most() {
             Ok(())
         },
     );
+
     assert!(result.is_ok(), "{}", result.unwrap_err());
     runtime.block_on(async {
         let siege = siege.into_inner();

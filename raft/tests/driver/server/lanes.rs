@@ -83,6 +83,7 @@ impl Follower {
             }
             _ => return,
         };
+
         let envelope =
             Envelope { from: member(2), to: envelope.from, boot: BootNumber(1), ..envelope };
         let mut bytes = bytes::BytesMut::new();
@@ -162,6 +163,7 @@ async fn appends_that_heartbeats_pass_are_sent_once() {
     let mut follower =
         Follower::greet(in_time("a dial", outside.dialled.recv()).await.expect("a pipe")).await;
     leads(&server, 1).await;
+
     let Reply::Registered { session } = in_time("a session", server.call(Request::Register)).await
     else {
         panic!("found another answer to a registration")
@@ -170,6 +172,7 @@ async fn appends_that_heartbeats_pass_are_sent_once() {
     for sequence in 1..=8 {
         in_time("an answer", server.call(put(session, sequence, "large", &[7; 500_000]))).await;
     }
+
     let (mut read, mut last) = (0, Some(put(session, 9, "small", b"")));
     while follower.matched < LogIndex(11) {
         // This command comes after all copies.
@@ -182,6 +185,7 @@ async fn appends_that_heartbeats_pass_are_sent_once() {
         read += frame.payload.len();
         follower.answer(said).await;
     }
+
     assert!(read < 9 * 500_000, "found {read} bytes for eight commands of 500,000");
     drop(follower);
     assert_eq!(in_time("a shutdown", server.shutdown()).await.tasks_left, 0);
@@ -196,25 +200,30 @@ async fn appends_advance_while_heartbeats_fill_the_link() {
     let mut setup = Setup::with_learner("node 2");
     (setup.limits.write_ns, setup.limits.idle_ns, setup.limits.handshake_ns) = (HOUR, HOUR, HOUR);
     (setup.limits.write_bytes, setup.limits.control_messages_max) = (1 << 10, CONTROL_MAX);
+
     let (server, mut outside) = piped::start(&setup, &folder("lanes-starved"), 1 << 10).await;
     let mut follower =
         Follower::greet(in_time("a dial", outside.dialled.recv()).await.expect("a pipe")).await;
     leads(&server, 1).await;
+
     let Reply::Registered { session } = in_time("a session", server.call(Request::Register)).await
     else {
         panic!("found another answer to a registration")
     };
     follower.follow_to(LogIndex(2)).await;
+
     let make_heartbeats = async |count| {
         for _ in 0..count {
             in_time("an answer", server.call(Request::Query { query: Default::default() })).await;
         }
     };
     make_heartbeats(2 * CONTROL_MAX).await;
+
     // An append in one frame, and one in three parts.
     for (sequence, bytes) in [(1, 10), (2, 40_000)] {
         in_time("an answer", server.call(put(session, sequence, "key", &vec![7; bytes]))).await;
     }
+
     let mut frames = 0;
     while follower.matched < LogIndex(4) {
         make_heartbeats(2).await;
@@ -226,6 +235,7 @@ async fn appends_advance_while_heartbeats_fill_the_link() {
             "found {frames} frames, expected both appends among them"
         );
     }
+
     drop(follower);
     assert_eq!(in_time("a shutdown", server.shutdown()).await.tasks_left, 0);
     no_task_is_left().await;

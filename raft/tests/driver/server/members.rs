@@ -177,6 +177,7 @@ async fn a_leader_hands_over_when_it_is_shut_down() {
         }
         servers.push(setup.start(&folder.join(format!("node-{id}"))).await);
     }
+
     until("a commit", || servers.iter().all(|server| server.look(|node| node.applied().0 > 0)))
         .await;
     // This change waits for ever.
@@ -191,6 +192,7 @@ async fn a_leader_hands_over_when_it_is_shut_down() {
         .await;
         in_time("a shutdown", first.shutdown()).await
     };
+
     let (reply, shutdown) = tokio::join!(to_leader.call(join), stop);
     assert!(matches!(reply, Ok(Reply::Unknown)) && shutdown.drained, "{reply:?}, {shutdown:?}");
     until("another leader", || leader(&servers[0]).is_some_and(|leader| leader != NodeId(1))).await;

@@ -99,10 +99,12 @@ async fn a_client_finds_the_one_address_that_answers() {
         silent.address,
         at(server.address()),
     ];
+
     let resolver = Resolver::new(all);
     resolver.permits.add_permits(1_000);
     let client = resolver.client(200 * MS);
     assert_eq!(read(&client, "key").await, None);
+
     drop(client);
     assert_eq!(in_time("a shutdown", server.shutdown()).await.tasks_left, 0);
     no_task_is_left().await;
@@ -119,15 +121,18 @@ async fn a_lookup_outlives_the_attempt_and_serves_the_next_ones() {
     for _ in 0..5 {
         assert_eq!(in_time("the end of an attempt", client.call(get("key"))).await, Err(Lost));
     }
+
     assert_eq!(resolver.asked.load(SeqCst), 1);
     // The one lookup ends now. Later lookups would not, and none is needed.
     resolver.permits.add_permits(1);
     drop(client);
+
     let client = resolver.client(500 * MS);
     assert_eq!(read(&client, "key").await, None);
     // After a lost connection, a failing lookup does no harm either.
     resolver.permits.close();
     assert_eq!(in_time("a shutdown", server.shutdown()).await.tasks_left, 0);
+
     let setup = Setup { listen: address, ..Setup::single() };
     let server = setup.start(&folder.join("node")).await;
     assert_eq!(read(&client, "key").await, None);

@@ -48,10 +48,12 @@ async fn pings_keep_a_quiet_connection_and_silence_ends_it() {
     setup.limits.idle_ns = IDLE;
     let (server, mut outside, clock) = start_on_a_clock(&setup, &folder("quiet"), PIPE_BYTES).await;
     outside.refuse_dials().await;
+
     let mut raw = Raw::on(outside.dial());
     let greeting = Hello { from: Some(member(1)), to: NodeId(2), ..hello(None) };
     raw.say(&hello_bytes(&greeting)).await;
     assert!(matches!(raw.hear().await, Some(Incoming::Hello(_))));
+
     until("that it is in use", || server.stats().connections == 1).await;
     for _ in 0..10 {
         let before = server.stats().bytes_received;
@@ -61,11 +63,13 @@ async fn pings_keep_a_quiet_connection_and_silence_ends_it() {
         raw.say(&ping()).await;
         until("that the ping is heard", || server.stats().bytes_received > before).await;
     }
+
     assert_eq!(server.stats().idle_closed, 0);
     // Node 1 falls silent.
     for _ in 0..3 {
         clock.pass(KEEPALIVE).await;
     }
+
     while let Some(said) = raw.hear().await {
         assert_eq!(said, Incoming::Ping);
     }
@@ -83,10 +87,12 @@ async fn a_frame_that_never_ends_is_no_sign_of_life() {
     let (server, mut outside, clock) =
         start_on_a_clock(&setup, &folder("endless"), PIPE_BYTES).await;
     outside.refuse_dials().await;
+
     let mut raw = Raw::on(outside.dial());
     let greeting = Hello { from: Some(member(1)), to: NodeId(2), ..hello(None) };
     raw.say(&hello_bytes(&greeting)).await;
     assert!(matches!(raw.hear().await, Some(Incoming::Hello(_))));
+
     let mut long = bytes::BytesMut::new();
     frame::encode(Kind::Part, &mut long, 60_000, |_| ());
     raw.say(&long[..100]).await;
@@ -118,6 +124,7 @@ async fn a_connection_that_was_there_for_long_is_made_again_at_once() {
     let setup = Setup::with_learner("node 2");
     let (min, max) = (setup.limits.redial_min_ns, setup.limits.redial_max_ns);
     let (server, mut outside, clock) = start_on_a_clock(&setup, &folder("again"), PIPE_BYTES).await;
+
     // The pauses grow to their maximum.
     for dial in 0..8 {
         let raw = next_dial(&mut outside).await;
@@ -125,6 +132,7 @@ async fn a_connection_that_was_there_for_long_is_made_again_at_once() {
         until("a failed dial", || server.stats().dial_failures > dial).await;
         clock.pass(max).await;
     }
+
     for connections in 1..=3 {
         let mut raw = next_dial(&mut outside).await;
         raw.say(&hello_bytes(&answer())).await;
@@ -159,6 +167,7 @@ async fn nobody_else_at_the_address_of_a_peer_is_believed() {
         Hello { from: None, ..answer() },
         Hello { to: NodeId(2), ..answer() },
     ];
+
     for (refused, greeting) in (1..).zip(wrong) {
         let mut raw = next_dial(&mut outside).await;
         raw.say(&hello_bytes(&greeting)).await;
@@ -171,6 +180,7 @@ async fn nobody_else_at_the_address_of_a_peer_is_believed() {
         until("a failed dial", || server.stats().dial_failures == refused).await;
         clock.pass(setup.limits.redial_max_ns).await;
     }
+
     let mut raw = next_dial(&mut outside).await;
     raw.say(&hello_bytes(&answer())).await;
     until("that the right one is", || server.stats().connections == 1).await;
@@ -193,6 +203,7 @@ async fn who_takes_a_dial_and_says_nothing_has_little_time() {
         assert!(matches!(raw.hear().await, Some(Incoming::Hello(_))));
         waiting.push(raw);
     }
+
     let mut newest = waiting.pop().expect("three");
     // The peer made each new connection because it had lost the previous one.
     for mut older in waiting {
@@ -200,10 +211,12 @@ async fn who_takes_a_dial_and_says_nothing_has_little_time() {
     }
     clock.pass(setup.limits.handshake_ns - 1).await;
     assert_eq!((server.stats().dial_failures, server.stats().connections), (0, 0));
+
     clock.pass(1).await;
     assert_eq!(mute.hear().await, None);
     until("that the other's is in use", || server.stats().connections == 1).await;
     assert_eq!(server.stats().dial_failures, 1);
+
     clock.pass(setup.limits.keepalive_ns).await;
     assert!(newest.hear().await.is_some(), "a ping, or what a leader says");
     drop(newest);
@@ -217,6 +230,7 @@ async fn a_client_that_pings_stays() {
     let (server, mut outside, clock) =
         start_on_a_clock(&setup, &folder("pinging"), PIPE_BYTES).await;
     outside.refuse_dials().await;
+
     let mut raw = Raw::on(outside.dial());
     raw.say(&hello_bytes(&hello(None))).await;
     assert!(matches!(raw.hear().await, Some(Incoming::Hello(_))));
@@ -227,6 +241,7 @@ async fn a_client_that_pings_stays() {
         raw.say(&ping()).await;
         until("that the ping is heard", || server.stats().frames_received > before).await;
     }
+
     assert_eq!(server.stats().idle_closed, 0);
     clock.pass(IDLE).await;
     assert_eq!(
@@ -234,6 +249,7 @@ async fn a_client_that_pings_stays() {
         0,
         "after such a jump of its clock, the server first reads what may have come"
     );
+
     clock.pass(IDLE / 8).await;
     // The server answered its pings.
     while let Some(said) = raw.hear().await {

@@ -64,6 +64,7 @@ async fn members_too_far_apart_for_their_timings_say_so() {
         // count as in time.
         there.push(distant(address.clone(), Duration::from_millis(500)).await);
     }
+
     let mut servers = Vec::new();
     for (me, listen) in (1..).zip(&here) {
         let mut setup = Setup::voter(me, &there);
@@ -72,6 +73,7 @@ async fn members_too_far_apart_for_their_timings_say_so() {
         setup.limits = Limits { handshake_ns: 750_000_000, ..Limits::for_config(&setup.raft) };
         servers.push(setup.start(&folder.join(me.to_string())).await);
     }
+
     log.until(&[
         "WARN",
         "no leader for",
@@ -153,6 +155,7 @@ async fn a_start_reports_a_damaged_entry() {
             Reply::Applied { .. }
         ));
     }
+
     in_time("a shutdown", server.shutdown()).await;
     for file in std::fs::read_dir(folder.join("log"))
         .expect("a log")

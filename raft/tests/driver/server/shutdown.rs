@@ -34,16 +34,19 @@ async fn ask_and_never_read(setup: &Setup, test: &str) -> Shutdown {
     let session = register(&client).await;
     write(&client, session, 1, "large", &vec![7; LARGE]).await;
     drop(client);
+
     let mut deaf = Raw::greet(server.address(), None).await;
     let heard = server.stats().frames_received;
     for id in 0..QUESTIONS {
         deaf.say(&request_bytes(id, &get("large"))).await;
     }
+
     // Each question must be read first: the shutdown refuses later ones, and a few answers fit into
     // the system's buffers.
     let taken =
         |stats: Stats| stats.frames_received >= heard + QUESTIONS || stats.write_timeouts > 0;
     until("that all questions are taken", || taken(server.stats())).await;
+
     let shutdown = in_time("a shutdown", server.shutdown()).await;
     drop(deaf);
     no_task_is_left().await;
@@ -192,6 +195,7 @@ async fn a_folder_is_free_as_soon_as_its_server_is_down() {
     let leader = Setup { listen: addresses[0].clone(), ..Setup::with_learner(&addresses[1]) };
     let mut learner = Setup::learner(&addresses);
     learner.limits.drain_ns = HOUR;
+
     let leader = leader.start(&folder.join("leader")).await;
     let client = connect(&client_env(&folder), 1, leader.address());
     let session = register(&client).await;
@@ -200,6 +204,7 @@ async fn a_folder_is_free_as_soon_as_its_server_is_down() {
             write(&client, session, sequence, "key", &[0; 10_000]).await;
         }
     });
+
     for _ in 0..20 {
         // Panics if the folder is locked.
         let server = learner.start(&folder.join("learner")).await;
@@ -209,6 +214,7 @@ async fn a_folder_is_free_as_soon_as_its_server_is_down() {
             Shutdown { drained: true, tasks_left: 0 }
         );
     }
+
     writer.abort();
     assert!(writer.await.unwrap_err().is_cancelled());
     assert_eq!(in_time("a shutdown", leader.shutdown()).await.tasks_left, 0);
@@ -236,12 +242,14 @@ async fn what_has_not_begun_is_free_before_its_end_is_told() {
     let mut setup = Setup::with_learner("node 2");
     setup.limits.drain_ns = HOUR;
     let (server, outside) = piped::start(&setup, &folder("not-begun"), 1 << 10).await;
+
     // On a single thread, no task can start before this test awaits something.
     assert_eq!(
         server.live_tasks(),
         5,
         "listener, disk, alarm, peer, and the one that follows the members"
     );
+
     let too_early = Arc::new(AtomicBool::new(false));
     let mut shutdown = pin!(server.shutdown());
     let shutdown = poll_fn(|context| {
@@ -252,6 +260,7 @@ async fn what_has_not_begun_is_free_before_its_end_is_told() {
         };
         shutdown.as_mut().poll(&mut Context::from_waker(&Waker::from(Arc::new(told))))
     });
+
     assert_eq!(in_time("a shutdown", shutdown).await, Shutdown { drained: true, tasks_left: 0 });
     assert!(
         !too_early.load(Ordering::SeqCst),

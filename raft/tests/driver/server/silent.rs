@@ -40,6 +40,7 @@ async fn a_server_that_falls_silent_is_given_up() {
     });
     let mut raw = pretender.accept().await;
     raw.say(&welcome()).await;
+
     let (id, _) = hear_request(&mut raw).await;
     // The answer takes longer than the allowed silence, but the server answers pings meanwhile.
     for _ in 0..20 {
@@ -48,6 +49,7 @@ async fn a_server_that_falls_silent_is_given_up() {
     }
     reply(&mut raw, id, &Reply::Forgotten).await;
     while !matches!(raw.hear().await, Some(Incoming::Request { .. })) {}
+
     let (answered, given_up) = in_time("the end of the connection", asked).await.unwrap();
     assert_eq!((answered, given_up), (Ok(Reply::Forgotten), Err(Unanswered::Unknown)));
     drop((client, raw));

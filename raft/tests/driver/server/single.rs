@@ -56,10 +56,12 @@ async fn limits_that_bind_are_counted() {
     let client = connect(&client_env(&folder), 1, server.address());
     let session = register(&client).await;
     assert_eq!(server.bound().counts().map(|(_, count)| count).sum::<u64>(), 0);
+
     for sequence in [1, 2] {
         let large = put(session, sequence, "key", &[0; 100]);
         assert_eq!(crate::kit::ask(&client, &large).await, Reply::Refused(Refused::TooLarge));
     }
+
     assert_eq!(server.bound().count(Limit::CommandBytes), 2);
     assert_ne!(register(&client).await, session);
     assert_eq!(server.bound().count(Limit::Sessions), 1);
@@ -80,11 +82,13 @@ async fn what_was_asked_is_answered_once() {
     let client = connect(&client_env(&folder), 1, server.address());
     let session = register(&client).await;
     write(&client, session, 1, "key", b"value").await;
+
     let mut raw = Raw::greet(server.address(), None).await;
     for id in 0..100 {
         raw.say(&request_bytes(id, &get("key"))).await;
     }
     raw.finish().await;
+
     let mut answered = Vec::new();
     while let Some(said) = raw.hear().await {
         let Incoming::Reply { id, reply } = said else {
@@ -93,6 +97,7 @@ async fn what_was_asked_is_answered_once() {
         assert_eq!(value(&reply).as_deref(), Some(&b"value"[..]));
         answered.push(id);
     }
+
     answered.sort_unstable();
     assert!(answered.iter().copied().eq(0..100), "{answered:?}");
     drop(client);
@@ -137,6 +142,7 @@ async fn limits_without_a_meaning_are_refused_by_name() {
         ("server.session_idle_ns", |limits| limits.session_idle_ns = 0),
         ("server.idle_ns", |limits| limits.idle_ns = 2 * limits.keepalive_ns),
     ];
+
     let Folder { boot, files } = Folder::open(&folder.join("node")).unwrap();
     let env = Native::new(files);
     for (name, change) in cases {
@@ -150,6 +156,7 @@ async fn limits_without_a_meaning_are_refused_by_name() {
             Ok(_) => panic!("found a server, expected {name} to be refused"),
         }
     }
+
     // The largest valid limits are accepted.
     let mut setup = Setup::single();
     setup.limits.strangers_max = Semaphore::MAX_PERMITS;
@@ -291,6 +298,7 @@ async fn an_answer_that_is_too_long_is_refused() {
         };
         assert!(matches!(in_time("an answer", server.call(request)).await, Reply::Applied { .. }));
     }
+
     assert_eq!(
         in_time("an answer", client.call(get("k"))).await,
         Ok(Reply::Refused(Refused::TooLarge))

@@ -194,6 +194,7 @@ async fn an_inspection_waits_for_the_present_command_only() {
     })
     .await;
     until("the first one", || has_begun.try_recv().is_ok()).await;
+
     let (inspected, (tell, has_come)) = (Arc::clone(&server), sync_channel(1));
     let inspection = tokio::task::spawn_blocking(move || {
         tell.send(()).expect("the test is there");
@@ -203,6 +204,7 @@ async fn an_inspection_waits_for_the_present_command_only() {
     tokio::time::sleep(Duration::from_millis(500)).await;
     end.send(()).expect("the command waits");
     assert_eq!(in_time("an inspection", inspection).await.expect("no panic"), Some("1".into()));
+
     end.send(()).expect("the command waits");
     for command in commands {
         assert!(matches!(

@@ -103,10 +103,12 @@ async fn a_member_that_cannot_be_reached_has_no_turn() {
     let mut connections = [accept(&mut dialled).await, accept(&mut dialled).await];
     connections.sort_by_key(|(node, _)| *node);
     let [(_, mut raw), _silent] = connections;
+
     // The first handshake of member 2 has failed by then, and a query would wait for the second
     // one.
     pass_ms(&clock, 1_100).await;
     assert_eq!(Vec::from_iter(client.troubles().into_keys()), [NodeId(2)]);
+
     let member = tokio::spawn(async move {
         while let Some(Incoming::Request { id, .. }) = raw.hear().await {
             reply(&mut raw, id, &ANSWER).await;

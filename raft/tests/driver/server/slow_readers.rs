@@ -142,6 +142,7 @@ async fn answers_to_commands_that_find_no_room_can_be_had_later() {
     setup.limits.answers_bytes_max = 1 << 20;
     setup.limits.write_ns = HOUR;
     setup.limits.drain_ns = 500 * MS;
+
     let (server, _) = start(&setup, "unread-commands").await;
     let client = connect(&client_env(&folder("slow-commands-client")), 1, server.address());
     let session = register(&client).await;
@@ -150,11 +151,13 @@ async fn answers_to_commands_that_find_no_room_can_be_had_later() {
         Request::Command { session, sequence, first_outstanding: 1, command }
     };
     let mut deaf = Raw::greet(server.address(), None).await;
+
     // No more commands than the session remembers.
     for sequence in 1..=120 {
         deaf.say(&request_bytes(sequence, &command(sequence))).await;
     }
     until("an answer without room", || server.stats().answers_without_room > 0).await;
+
     let mut unknown = Vec::new();
     for _ in 1..=120 {
         let Some(Incoming::Reply { id, reply }) = deaf.hear().await else {
@@ -165,6 +168,7 @@ async fn answers_to_commands_that_find_no_room_can_be_had_later() {
             reply => assert_eq!(len(&reply), LONG),
         }
     }
+
     assert_eq!(unknown.len() as u64, server.stats().answers_without_room);
     for sequence in unknown {
         // An answer may arrive before the server has freed its room.
@@ -178,6 +182,7 @@ async fn answers_to_commands_that_find_no_room_can_be_had_later() {
         };
         assert_eq!(len(&in_time("room for an answer", answer).await), LONG);
     }
+
     drop((client, deaf));
     assert_eq!(in_time("a shutdown", server.shutdown()).await.tasks_left, 0);
     no_task_is_left().await;

@@ -14,6 +14,7 @@ async fn who_says_nothing_is_hung_up_on_and_keeps_nobody_out() {
     let mut setup = Setup::single();
     setup.limits.strangers_max = 2;
     setup.limits.handshake_ns = 100 * MS;
+
     let server = setup.start(&folder.join("node")).await;
     let mut silent = Vec::new();
     for len in 0..10 {
@@ -22,12 +23,14 @@ async fn who_says_nothing_is_hung_up_on_and_keeps_nobody_out() {
         raw.say(&hello_bytes(&hello(None))[..len]).await;
         silent.push(raw);
     }
+
     let client = connect(&client_env(&folder), 1, server.address());
     let session = register(&client).await;
     write(&client, session, 1, "key", b"value").await;
     for raw in &mut silent {
         raw.hear_the_end().await;
     }
+
     assert_eq!(server.stats().idle_closed, 10);
     // This client finished its handshake in time, and stays connected.
     assert_eq!(read(&client, "key").await.as_deref(), Some(&b"value"[..]));
@@ -53,6 +56,7 @@ async fn more_clients_than_there_is_room_for_are_hung_up_on() {
         assert_eq!(server.stats().strangers_refused, refused);
     }
     drop(first);
+
     let client = connect(&client_env(&folder), 1, server.address());
     let session = register(&client).await;
     write(&client, session, 1, "key", b"value").await;
@@ -88,10 +92,12 @@ async fn a_client_that_does_not_take_its_answers_is_hung_up_on() {
     let mut setup = Setup::single();
     setup.limits.write_ns = 50 * MS;
     setup.limits.session_idle_ns = HOUR;
+
     let server = setup.start(&folder.join("node")).await;
     let client = connect(&client_env(&folder), 1, server.address());
     let session = register(&client).await;
     write(&client, session, 1, "large", &vec![7; 512 << 10]).await;
+
     let with_client = server.live_tasks();
     let mut deaf = Raw::greet(server.address(), None).await;
     // More than the system buffers, but no more requests than the server accepts. So the server
@@ -102,6 +108,7 @@ async fn a_client_that_does_not_take_its_answers_is_hung_up_on() {
     until("a write that is given up", || server.stats().write_timeouts == 1).await;
     until("that its tasks are gone", || server.live_tasks() == with_client).await;
     assert_eq!(read(&client, "large").await.map(|value| value.len()), Some(512 << 10));
+
     drop((client, deaf));
     assert_eq!(
         in_time("a shutdown", server.shutdown()).await,

@@ -19,11 +19,13 @@ async fn what_comes_in_one_piece_is_proposed_in_batches_and_answered_one_by_one(
     let (server, mut outside) = piped::start(&setup, &folder("together"), PIPE_BYTES).await;
     outside.refuse_dials().await;
     leads(&server, 1).await;
+
     let Reply::Registered { session } = in_time("a session", server.call(Request::Register)).await
     else {
         panic!("found another answer to a registration")
     };
     assert_eq!((server.stats().batches, server.stats().batches_full), (0, 0));
+
     let mut raw = Raw::on(outside.dial());
     raw.say(&hello_bytes(&hello(None))).await;
     assert!(matches!(raw.hear().await, Some(Incoming::Hello(_))));
@@ -31,6 +33,7 @@ async fn what_comes_in_one_piece_is_proposed_in_batches_and_answered_one_by_one(
         .flat_map(|n| request_bytes(n.into(), &put(session, n.into(), "key", &[n])))
         .collect();
     raw.say(&requests).await;
+
     let mut answered = Vec::new();
     for _ in 1..=20 {
         let Some(Incoming::Reply { id, reply }) = raw.hear().await else {
@@ -39,6 +42,7 @@ async fn what_comes_in_one_piece_is_proposed_in_batches_and_answered_one_by_one(
         assert!(matches!(reply, Reply::Applied { .. }), "{reply:?}");
         answered.push(id);
     }
+
     assert!(answered.iter().copied().eq(1..=20), "{answered:?}");
     let stats = server.stats();
     assert!(
@@ -46,6 +50,7 @@ async fn what_comes_in_one_piece_is_proposed_in_batches_and_answered_one_by_one(
         "found no batch, expected what came together to be handed over together"
     );
     assert!(stats.batches_full > 0, "found no full batch, expected 20 requests to be more than 8");
+
     let last = in_time("an answer", server.call(crate::kit::get("key"))).await;
     assert_eq!(value(&last), Some(Bytes::from_static(&[20])));
     drop(raw);

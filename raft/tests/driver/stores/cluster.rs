@@ -113,6 +113,7 @@ impl Cluster {
             }
         })
         .await;
+
         // Appends from before the purge wait in a queue until its breaker opens. They would make
         // the snapshot needless.
         let first = self.members[0].raft.me.node;
@@ -122,6 +123,7 @@ impl Cluster {
             })
             .await;
         }
+
         self.up(&[0]).await;
         self.write(3).await;
         self.agree().await;
@@ -203,18 +205,21 @@ async fn the_others_refuse_a_member_whose_log_store_is_an_older_copy() {
     let mut cluster = Cluster::start(Member::with_log).await;
     let mut backup = Watched::<MemLog>::default();
     cluster.members[0].log().notes().batches.iter().for_each(|batch| backup.write(batch).unwrap());
+
     // One lost batch is forgiven.
     let copied = backup.notes().batches.len();
     while cluster.members[0].log().notes().batches.len() < copied + 3 {
         cluster.write(1).await;
         cluster.agree().await;
     }
+
     // The member tells its position when it starts. The second member must hear it, because the
     // third is down.
     cluster.down(&[0, 1, 2]);
     cluster.up(&[0, 1]).await;
     cluster.write(1).await;
     cluster.down(&[0]);
+
     let halted =
         halt_of(Member { log: Some(backup), ..cluster.members[0].clone() }.start().await).await;
     assert!(

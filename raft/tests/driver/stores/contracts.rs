@@ -68,6 +68,7 @@ impl LogStore for BuggyLog {
         if self.bug == "little-endian keys" {
             found.sort_by_key(|(index, _)| index.to_le_bytes());
         }
+
         let mut bytes = 0;
         let fits = |record: &Bytes| {
             let before = bytes;
@@ -97,6 +98,7 @@ impl LogStore for BuggyLog {
                 _ => records.insert(index, record.clone()),
             };
         }
+
         let old = state
             .take()
             .filter(|_| self.bug == "the tail of a longer state stays")
@@ -104,6 +106,7 @@ impl LogStore for BuggyLog {
         *state = Some(
             [batch.state(), old.get(batch.state().len()..).unwrap_or_default()].concat().into(),
         );
+
         match self.bug {
             "truncated records stay and win" | "removals are put off, which is allowed" => {}
             "a purge of one too many" => records.retain(|index, _| {
@@ -114,6 +117,7 @@ impl LogStore for BuggyLog {
             }
             _ => records.retain(|index, _| kept.contains(index)),
         }
+
         if self.bug != "no commit without records" || batch.records().next().is_some() {
             self.durable.lock().unwrap().clone_from(&self.content);
         }

@@ -74,6 +74,7 @@ fn run(hosts: &mut [Host], mut holds: impl FnMut(&mut [Host]) -> bool) {
                 host.node.advance(ready);
             }
         }
+
         if holds(hosts) {
             return;
         }
@@ -209,6 +210,7 @@ fn changes_that_do_not_follow_are_refused_and_lose_nothing() {
         refusal(&|log| log.compact(LogId::new(1, 6))).contains("found no snapshot that covers")
     );
     assert!(refusal(&|log| log.save_batch(&fresh)).contains("needs `RawNode::restart_from`"));
+
     let log = open();
     assert_eq!((log.first_index().unwrap().0, log.last_index().unwrap().0), (5, 7));
     assert!(FileLog::open(&path).unwrap_err().to_string().contains("locked"));

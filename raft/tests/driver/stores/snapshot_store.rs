@@ -129,6 +129,7 @@ async fn a_store_that_fails_costs_only_the_snapshot() {
             "{method}"
         );
     }
+
     assert_eq!(member.snapshots().count("cancel"), 1, "after the write");
     member.snapshots().notes().fails = "";
     save(&member, server, 5).await;

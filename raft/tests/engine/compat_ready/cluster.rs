@@ -143,12 +143,14 @@ impl Cluster {
             }
             return;
         }
+
         // A crash matters most while a snapshot is taken over.
         let restores = self.machines[at].writing.iter().any(|batch| batch.restore().is_some());
         if !self.calm && self.random.one_in(if restores { 10 } else { 400 }) {
             self.crash(at);
             return;
         }
+
         let (proposes, reads, campaigns) =
             (self.random.one_in(3), self.random.one_in(6), self.random.one_in(200));
         let compacts = self.random.one_in(40);
@@ -160,10 +162,12 @@ impl Cluster {
             _ = node.propose(Bytes::from(format!("{}", self.proposals)));
         }
         self.questions += 1;
+
         let context = Bytes::from(format!("{}", self.questions));
         if reads && node.read_index(context.clone()).is_ok() {
             in_flight.insert(context, self.agreed.len() as u64);
         }
+
         if campaigns && !self.calm {
             _ = node.campaign();
         }
@@ -189,6 +193,7 @@ impl Cluster {
                 self.machines[at].writing.extend(ready.batch);
             }
         }
+
         let Machine { node, requests, .. } = &mut self.machines[at];
         while let Some((request, outcome)) = node.as_mut().and_then(RawNode::next_outcome) {
             assert!(requests.remove(&request), "each accepted request has one outcome");
@@ -271,12 +276,14 @@ impl Cluster {
         let kept = self.random.at(3);
         let machine = &mut self.machines[at];
         machine.node = None;
+
         // Some of the unreported batches may have reached the disk all the same, without the state
         // machine.
         let kept = kept.min(machine.writing.len());
         machine.writing.drain(..kept).for_each(|batch| machine.disk.save(&batch));
         self.seen.lost_batches += machine.writing.len() as u64;
         self.seen.crashes += 1;
+
         // The state machine's own disk may have been quicker.
         let lost = machine.writing.drain(..);
         if let Some(batch) = lost.into_iter().find(|batch| batch.restore().is_some()) {

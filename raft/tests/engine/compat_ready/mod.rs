@@ -45,6 +45,7 @@ fn run(seed: u64) -> Seen {
         operate(&mut cluster);
         cluster.tick();
     }
+
     let before = cluster.agreed.len();
     cluster.calm = true;
     cluster.pass(300);
@@ -58,6 +59,7 @@ fn run(seed: u64) -> Seen {
         cluster.machines.iter().all(|machine| machine.requests.is_empty()),
         "seed {seed}: each request has its outcome"
     );
+
     let commands = cluster.agreed.iter().filter_map(|(entry, _)| match &entry.payload {
         Payload::Command(bytes) => Some(bytes),
         _ => None,
@@ -67,6 +69,7 @@ fn run(seed: u64) -> Seen {
         commands.into_iter().all(|bytes| values.insert(bytes)),
         "seed {seed}: nothing that was proposed once is applied twice"
     );
+
     for (_, outcome) in &cluster.outcomes {
         match outcome {
             OperatorOutcome::Change(Ok(_)) => cluster.seen.changes += 1,

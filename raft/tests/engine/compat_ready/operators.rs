@@ -21,6 +21,7 @@ fn change(cluster: &mut Cluster, voters: &[u64]) -> bool {
             Payload::Configuration(found) if found.voters() == wanted.voters() && !found.is_joint()
         )
     };
+
     for _ in 0..5_000 {
         if cluster.leader().is_some_and(|leader| cluster.machines[leader].requests.is_empty()) {
             cluster.change_to(voters);
@@ -99,6 +100,7 @@ fn a_member_that_was_away_gets_a_snapshot() {
         cluster.machines[away].is_away = true;
         cluster.crash(away);
         cluster.calm = seed.is_multiple_of(2);
+
         let end = cluster.machines[away].disk.last_index();
         for _ in 0..5_000 {
             cluster.tick();
@@ -107,6 +109,7 @@ fn a_member_that_was_away_gets_a_snapshot() {
                 break;
             }
         }
+
         let restored = cluster.seen.restored[0];
         cluster.machines[away].is_away = false;
         cluster.calm = true;

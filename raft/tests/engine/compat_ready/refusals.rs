@@ -66,6 +66,7 @@ fn a_change_that_makes_no_sense_is_refused_with_its_reason() {
     ] {
         assert_eq!(refused(&mut node, |node| node.change(change)), OperatorError::Refused(why));
     }
+
     node.change(change().learner(STRANGER)).unwrap();
     let early = node.change(change().without(LEARNER));
     assert_eq!(
@@ -103,6 +104,7 @@ fn a_snapshot_covers_applied_entries_and_more_than_the_last_one() {
     let [nothing, one, two, three] = [0, 1, 2, 3].map(LogIndex);
     let why = refused(&mut node, |node| node.compact(three, state()));
     assert_eq!(why, SnapshotError::NotApplied { found: three, last: two });
+
     let why = refused(&mut node, |node| node.compact(nothing, state()));
     assert_eq!(why, SnapshotError::NothingNew { found: nothing, newest: nothing });
     node.compact(two, state()).unwrap();
@@ -111,6 +113,7 @@ fn a_snapshot_covers_applied_entries_and_more_than_the_last_one() {
         let why = refused(&mut node, |node| node.compact(again, state()));
         assert_eq!(why, SnapshotError::NothingNew { found: again, newest: two });
     }
+
     // A committed entry counts when the caller has got it.
     node.propose(state()).unwrap();
     let ready = node.ready();

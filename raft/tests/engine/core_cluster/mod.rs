@@ -193,14 +193,17 @@ impl Play {
         while let Some(restart) = self.command(Move::Restart(0)) {
             self.run(&restart)?;
         }
+
         // A node that has just started does not grant votes yet.
         self.run("wait 150")?;
         self.agree()?;
+
         // The cluster must need no second election, and must serve new requests at once.
         let leader = self.leader().ok_or("nobody leads a healed cluster")?;
         self.run(&format!("propose {leader} last"))?;
         self.run(&format!("read {leader} end"))?;
         self.agree()?;
+
         let cluster = self.story.cluster()?;
         let commit = cluster
             .nodes
@@ -209,6 +212,7 @@ impl Play {
             .map(|core| core.commit_index())
             .max()
             .unwrap_or_default();
+
         for (name, outcome) in &cluster.requests[cluster.requests.len() - 2..] {
             match outcome {
                 Outcome::Placed(id) if id.index == commit => {}

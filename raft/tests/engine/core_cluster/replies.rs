@@ -110,6 +110,7 @@ impl Play {
             .filter(|node| node.core.is_some())
             .map(|node| node.id)
             .collect();
+
         let of = |from: &[NodeId], n: usize| {
             if from.is_empty() { None } else { from.get(n % from.len()).copied() }
         };
@@ -264,11 +265,13 @@ impl Play {
             self.cluster.tick(id)?;
         }
         self.settle()?;
+
         let id = self.leader().ok_or("nobody leads")?;
         let core = self.cluster.node(id)?.core.as_ref().ok_or("the leader is down")?;
         let Role::Leader(leader) = core.role() else {
             return Err("the leader does not lead".to_owned());
         };
+
         let last = core.log().last().index;
         for (follower, progress) in &leader.followers {
             if progress.inflight().is_none_or(|in_flight| !in_flight.is_empty())
@@ -302,6 +305,7 @@ impl Truth {
         if progress.matched >= progress.next {
             return Err(format!("matched is not below next: {}", whose()));
         }
+
         let id = LogId {
             term: core.log().term_at(progress.matched).unwrap_or_default(),
             index: progress.matched,
@@ -309,10 +313,12 @@ impl Truth {
         if id.index.0 > 0 && !self.durable.contains(&(follower, id)) {
             return Err(format!("{id} was never durable there: {}", whose()));
         }
+
         let heard = self.heard.get(&pair).copied().unwrap_or_default();
         if progress.round_acked > heard {
             return Err(format!("it heard round {heard} at most: {}", whose()));
         }
+
         let within = |end: LogIndex| progress.matched < end && end < progress.next;
         match progress.inflight() {
             Some(in_flight) if in_flight.len() > inflight_max || !in_flight.ends().all(within) => {

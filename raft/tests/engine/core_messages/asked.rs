@@ -106,6 +106,7 @@ impl Asked {
                     covered
                 );
             }
+
             if is.round_acked > was.round_acked {
                 let round = self.rounds.get(&key).copied().unwrap_or_default();
                 prop_assert!(

@@ -180,6 +180,7 @@ fn heard() -> impl Strategy<Value = Heard> {
         1 => Just(Fault::Sender),
         1 => Just(Fault::SenderIncarnation),
     ];
+
     (0..5u64, fault, near_term(), 0..4u32, near(), said()).prop_map(
         |(from, fault, term, session, round, said)| Heard {
             from,
@@ -276,10 +277,12 @@ impl Subject {
             config.limits.pending_reads_max,
         ) = (32, 64, 2);
         config.limits.log_cache_bytes_max = 16;
+
         let mut log = LogView::default();
         for (term, index) in [1, 1, 2].into_iter().zip(1..) {
             log.append(&Entry { id: LogId::new(term, index), payload: Payload::Noop });
         }
+
         let hard = HardState { term: Term(2), vote: None };
         let boot = Boot { now: LocalTime(5), entropy: 1, number: BOOT };
         let core = Core::new(config, boot, Restored { hard_state: hard, log: log.clone() });
@@ -406,6 +409,7 @@ impl Subject {
             session: heard.session,
             round: heard.round.to(2),
         };
+
         match heard.fault {
             Fault::Nothing => {}
             Fault::Cluster => envelope.cluster = ClusterId(8),
@@ -414,6 +418,7 @@ impl Subject {
             Fault::Sender => envelope.from = peer(NodeId(heard.from + 1)),
             Fault::SenderIncarnation => envelope.from.incarnation = Incarnation(1),
         }
+
         let message = Message { envelope, body: self.body(&heard.said, envelope.term) };
         *seen.messages_as.entry(self.core.role().kind()).or_default() += 1;
         self.input(Input::Message { from, message }, seen)
@@ -480,6 +485,7 @@ impl Subject {
         if let Input::Message { from, .. } = &input {
             self.asked.vouches(&before, &self.core, *from)?;
         }
+
         for effect in &effects {
             self.stream.follow(effect)?;
             self.note(effect, seen)?;
@@ -567,10 +573,12 @@ impl Subject {
             before,
             self.core
         );
+
         let answers = effects.iter().filter(|effect| matches!(effect, Effect::Send { .. })).count();
         prop_assert!(
             answers <= usize::from(matches!(reason, Refusal::StaleTerm | Refusal::LeaderIsAlive))
         );
+
         let limits = effects
             .iter()
             .filter(|effect| matches!(effect, Effect::Observe(Observation::LimitBound { .. })))

@@ -289,6 +289,7 @@ impl File {
         if draws.below(4) == 0 {
             grow(&mut self.durable, end); // only the new length was written
         }
+
         let all = [None, None, Some(0), Some(1)][draws.below(4)];
         let mut at = offset;
         while at < end {

@@ -77,6 +77,7 @@ fn a_founder_that_has_missed_its_removal_returns_to_an_upgraded_cluster() {
     cluster.stop(2);
     cluster.ask(0, Request::Change(Change::default().without(NodeId(3))));
     assert!(cluster.write(0, "b"));
+
     (0..2).for_each(|at| cluster.stop(at));
     for at in 0..2 {
         let files = of_older_release(cluster.member(at).files.clone());

@@ -198,6 +198,7 @@ fn identity_files_that_one_start_cannot_read_are_no_slip() {
     };
     let files = ["identity-a", "identity-b"];
     files.into_iter().for_each(|file| flip(&mut cluster, file));
+
     let unreadable = cluster.member(2).files.clone();
     cluster.start(2);
     for file in files {

@@ -70,6 +70,7 @@ fn sample() -> (Vec<u8>, Vec<Frame>) {
         ],
         vec![Persist::Append(last.into())],
     ];
+
     let header = FileHeader::first(Identity::default(), SEGMENT);
     let (mut at, mut reader, mut writer) =
         (Cursor::first(&header), Reader::new(&header), FrameWriter::default());
@@ -195,11 +196,13 @@ fn a_flipped_bit_is_reported_or_harmless() {
             flipped[at] ^= 1 << bit;
             let (outcome, after) = recover(&flipped);
             assert!(loses_nothing(&outcome, &whole), "bit {bit} of byte {at}: {outcome:?}");
+
             let expected = if is_last_stamp(at) { &content } else { &flipped };
             assert_eq!(
                 &after, expected,
                 "damage is left as it is, except in the stamps of the last frame"
             );
+
             match outcome {
                 Err(StoreError::Damaged { offset, .. }) => {
                     assert!(offset <= at as u64, "byte {at} is in the frame that is named");
@@ -211,6 +214,7 @@ fn a_flipped_bit_is_reported_or_harmless() {
             }
         }
     }
+
     // A flipped bit is refused in headers, reported in payloads, and harmless in stamps and
     // padding.
     let payloads = 20 + 900 + 300 + 1_100 + 700 + 9;
@@ -321,6 +325,7 @@ fn a_payload_that_looks_like_a_log_is_only_a_payload() {
     let header = FileHeader::first(Identity::default(), SEGMENT);
     let mut reader = Reader::new(&header);
     frames.iter().for_each(|frame| reader.skip(frame));
+
     let copy =
         Entry { id: LogId::new(3, 7), payload: Payload::Command(Bytes::from(content.clone())) };
     let mut at = reader.cursor();
@@ -332,6 +337,7 @@ fn a_payload_that_looks_like_a_log_is_only_a_payload() {
         [Persist::Append([copy].into())].iter(),
     ));
     torn[start..start + SECTOR_BYTES].fill(0);
+
     let found = recover(&torn).0.unwrap();
     let left = torn[start..].iter().rposition(|byte| *byte != 0).expect("a copy") + 1;
     assert_eq!((found.frames, found.torn_bytes), (4, left as u64));
@@ -487,6 +493,7 @@ fn an_intact_backup_wins_over_a_rotten_one() {
             .expect("an intact log");
         backup.expect("the last frame is saved before it is written again")
     });
+
     let mut overwritten = log;
     overwritten[small(frames[3].offset)..].fill(0);
     for rotten in 0..2 {

@@ -126,6 +126,7 @@ fn a_log_that_does_not_begin_at_its_beginning_is_refused() {
         text.ends_with("follows segment 0000000000000005, expected it in the folder"),
         "{text}"
     );
+
     // A missing head is accepted if it was purged.
     let purged = FileHeader { purged: LogId::new(1, 9), ..header };
     let mut disk = Disk::holding([(&segment.file_name(), purged.encode().to_vec())]);

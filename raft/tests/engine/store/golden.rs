@@ -97,6 +97,7 @@ fn the_golden_file_is_read() {
         };
         read.push(frame);
     }
+
     let expected = frames();
     assert_eq!(read.len(), expected.len());
     for (frame, (io, items)) in read.iter().zip(&expected) {

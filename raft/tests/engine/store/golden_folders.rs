@@ -155,6 +155,7 @@ fn golden(name: &str, written: &Files) -> Files {
             fs::write(path.join(&*file.0), content).expect("a golden");
         }
     }
+
     let entries = fs::read_dir(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
     let mut files: Files = entries
         .map(|entry| {
@@ -246,11 +247,13 @@ fn a_torn_tail_is_read_and_cut_off() {
     };
     let mut torn = bytes.to_vec();
     torn[SECTOR_BYTES..2 * SECTOR_BYTES].fill(0);
+
     let mut written = whole.clone();
     let (_, newest) =
         written.iter_mut().find(|(name, _)| *name == file).expect("the newest segment");
     let offset = usize::try_from(offset).expect("a small file");
     newest[offset..offset + torn.len()].copy_from_slice(&torn);
+
     let (recovered, after) = read("wal-v1-torn-tail", &written);
     assert_eq!(recovered.torn_bytes, torn.len() as u64);
     assert_eq!(content(&recovered), expected());

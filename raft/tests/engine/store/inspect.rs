@@ -72,6 +72,7 @@ fn frames_behind_a_lost_sector_are_found() {
                 let rest: Vec<_> =
                     whole.iter().filter(|other| other.offset != frame.offset).collect();
                 assert_eq!(seen, rest, "{name} at {at}");
+
                 let places: Vec<_> = found
                     .iter()
                     .filter(
@@ -135,6 +136,7 @@ fn compare(files: &Files) -> Result<(), TestCaseError> {
             return Err(TestCaseError::fail(format!("found {found:?}, foretold {forecast:?}")));
         }
     };
+
     let damaged: Vec<_> = found
         .log
         .iter()
@@ -151,6 +153,7 @@ fn compare(files: &Files) -> Result<(), TestCaseError> {
     );
     prop_assert_eq!(found.segments, forecast.segments.len() as u64);
     prop_assert_eq!(forecast.last.0, found.log.last().index.0);
+
     let mut disk = Disk::holding(files.iter().map(|(name, content)| (name, content.clone())));
     for op in &forecast.ops {
         prop_assert_eq!(disk.carry_out(op), Ok(DiskReply::Done));

@@ -137,6 +137,7 @@ impl History {
         {
             return Ok(state);
         }
+
         let entries =
             |state: &State| state.entries.iter().map(|entry| entry.id).collect::<Vec<_>>();
         let most = self.state_after(self.stream.len());
@@ -395,6 +396,7 @@ impl Life {
         if self.in_flight.is_empty() {
             return Ok(Ended::Quiet);
         }
+
         // A recovery reads two pieces at once. Either may arrive first.
         let (op, what) = self.in_flight.remove(self.ops % self.in_flight.len());
         if let Some(write) = half(&what) {
@@ -405,6 +407,7 @@ impl Life {
                 return Ok(Ended::Crashed);
             }
         }
+
         let result =
             if self.is_spared(&what) { Ok(DiskReply::Done) } else { self.disk.carry_out(&what) };
         self.has_failed |= result.is_err();
@@ -412,6 +415,7 @@ impl Life {
         if crash_at == Some(self.ops) {
             return Ok(Ended::Crashed); // the operation is done, but the process never learns of it
         }
+
         let wal = self.wal.as_mut().expect("running");
         let event = wal.disk_done(op, result, &mut self.in_flight);
         self.note_frame();
@@ -478,12 +482,14 @@ impl Life {
         let mut ops = Vec::new();
         wal.fetch(entry.id);
         wal.flush(&mut ops);
+
         let read = ops.into_iter().find(|(_, what)| matches!(what, DiskOp::Read { .. }));
         let (op, what) = read.ok_or_else(|| format!("entry {} is not read", entry.id))?;
         let event = wal.disk_done(op, self.disk.carry_out(&what), &mut Vec::new());
         let Some(StoreEvent::Fetched(found)) = event else {
             return Err(format!("entry {} came back as {event:?}", entry.id));
         };
+
         let is_same = |found: &StoredEntry| {
             found.id == entry.id && found.payload.as_ref() == Some(&entry.payload)
         };

@@ -81,6 +81,7 @@ fn damaged(indexes: &[u64]) -> (Disk, Disk) {
         });
         *payload.expect("it is there") ^= 0x10;
     }
+
     let on_disk = |files: &[_]| {
         Disk::holding(files.iter().map(|(name, bytes): &(_, Vec<u8>)| (name, bytes.clone())))
     };
@@ -121,6 +122,7 @@ fn every_segment_becomes_what_it_was() {
     assert_eq!(lost(&recovered), [2, 3, 11, 20]);
     log.wal.mend([2, 3, 11, 20].map(entry).into());
     log.work(|_, disk, op| Some(disk.carry_out(op)));
+
     let repaired = |event: &StoreEvent| match event {
         StoreEvent::Fetched(entries) => {
             entries.iter().map(|entry| entry.id.index.0).collect::<Vec<_>>()
@@ -128,6 +130,7 @@ fn every_segment_becomes_what_it_was() {
         other => panic!("{other:?}"),
     };
     assert_eq!(log.events.iter().flat_map(repaired).collect::<Vec<_>>(), [2, 3, 11, 20]);
+
     let (before, after) = (segments(&whole), segments(&log.disk));
     // The newest segment was closed, so it has a seal now, and another one follows.
     let full = before.len() - 1;
@@ -154,6 +157,7 @@ fn nothing_changes_before_all_payloads_of_a_segment_are_there_and_right() {
             (before.clone(), vec![damaged])
         );
     }
+
     log.wal.mend(vec![entry(3)]);
     log.work(|_, disk, op| Some(disk.carry_out(op)));
     assert_eq!(log.events.len(), 1);
@@ -172,6 +176,7 @@ fn a_repair_may_fail_or_end_at_any_point() {
             failed = failed.take().or_else(|| (at == nth).then(|| op.clone()));
             Some(if at == nth { Err(DiskError::NoSpace) } else { disk.carry_out(op) })
         });
+
         let Some(failed) = failed else { break };
         steps += 1;
         let told = |payload| [StoreEvent::Fetched(vec![StoredEntry { id: entry(5).id, payload }])];
@@ -196,6 +201,7 @@ fn a_repair_may_fail_or_end_at_any_point() {
                 "after a failure of operation {nth}"
             );
         }
+
         for seed in 0..20 {
             let (mut log, _) = Log::boot(rotten.clone(), 2);
             log.wal.mend(vec![entry(5)]);
@@ -223,6 +229,7 @@ fn a_damaged_entry_that_another_one_has_replaced_does_no_harm() {
         log.wal.persist(IoId { boot: BootNumber(1), seq }, what);
     }
     log.work(|_, disk, op| Some(disk.carry_out(op)));
+
     let mut files = log.disk.contents();
     for fill in [2, 9] {
         let bytes = &mut files[0].1;
@@ -232,6 +239,7 @@ fn a_damaged_entry_that_another_one_has_replaced_does_no_harm() {
             .expect("it is there");
         bytes[at] = 0;
     }
+
     let (mut log, recovered) =
         Log::boot(Disk::holding(files.iter().map(|(name, bytes)| (name, bytes.clone()))), 2);
     assert_eq!(lost(&recovered), [2]);

@@ -77,10 +77,12 @@ fn check(sample: &Sample, files: &Files, plan: &Plan) -> Result<(), TestCaseErro
         Ok(plan.forecast.clone()),
         "what was planned for is what is there"
     );
+
     let found = match recover(&repaired).0 {
         Ok(found) => found,
         Err(error) => return Err(TestCaseError::fail(format!("refused after {plan:?}: {error}"))),
     };
+
     let was =
         sample.snapshots.iter().any(|snapshot| damaged_beside(&found, &snapshot.state).is_some());
     prop_assert!(was, "not what the log ever was: {:?}", found);
@@ -141,10 +143,12 @@ fn a_log_ends_before_its_damage_if_that_is_wanted() {
         // follows.
         let mut rotten = content.to_vec();
         rotten[small(frames[1].offset) + 20] ^= 1;
+
         let files = with(sample.files(), newest, rotten);
         let plan = plan(&files).unwrap();
         assert_eq!(plan.changes(), [Change::Zero { file: name.clone(), from: frames[1].offset }]);
         assert!(plan.discards());
+
         let against = StoreError::Damaged {
             file: name.clone(),
             offset: frames[1].offset,
@@ -194,6 +198,7 @@ fn a_damaged_segment_that_is_not_needed_is_set_aside_and_nothing_is_lost() {
             .flat_map(|snapshot| &snapshot.files)
             .find(|(name, _)| named(name))
             .unwrap();
+
         for at in [30, 512 + 20] {
             let mut files = sample.files().clone();
             let mut content = left.1.clone();
@@ -220,6 +225,7 @@ fn what_was_cut_gets_its_length_back() {
         if end == content.len() {
             continue;
         }
+
         let files = with(sample.files(), at, content[..end].to_vec());
         let plan = plan(&files).unwrap();
         assert_eq!(
@@ -231,6 +237,7 @@ fn what_was_cut_gets_its_length_back() {
             at == newest,
             "only the next segment can say that nothing is missing"
         );
+
         let mut whole = sample.files().clone();
         whole.sort();
         assert!(carried_out(&files, &plan) == whole);
@@ -291,14 +298,17 @@ fn damage_that_costs_nothing_does_not_end_the_log() {
         .flat_map(|snapshot| &snapshot.files)
         .find(|(name, _)| named(name))
         .unwrap();
+
     let (newest, content, frames) = sample.newest();
     let last = frames.last().unwrap();
     let mut rotten = content.to_vec();
     rotten[small(last.offset) + 20] ^= 1;
+
     let mut files = with(sample.files(), newest, rotten);
     let mut content = left.1.clone();
     content[512 + 20] ^= 1;
     files.insert(0, (left.0.clone(), content));
+
     let plan = plan(&files).unwrap();
     let expected = [
         Change::SetAside { file: left.0.clone() },
@@ -341,6 +351,7 @@ fn a_plan_may_be_interrupted_anywhere() {
                 // If the damage hides the purged index, the head of the log is missing and there is
                 // no plan.
                 let Ok(planned) = plan(&files) else { continue };
+
                 plans += 1;
                 let steps = ops(&disk_of(&files), &planned.changes());
                 for seed in 0..8 {
@@ -358,6 +369,7 @@ fn a_plan_may_be_interrupted_anywhere() {
                                 "{at}, {byte}: after {count} of {steps:?}"
                             );
                         }
+
                         let again = plan(&disk.contents()).unwrap();
                         assert_eq!(
                             again.forecast.end, planned.forecast.end,

@@ -39,6 +39,7 @@ fn program() -> Vec<Do> {
         Do::Vote(None),
         Do::Append(vec![60, 0]),
     ];
+
     // A frame may need a new segment first, which takes several operations.
     steps
         .into_iter()
@@ -139,10 +140,12 @@ fn after_any_crash_the_new_log_is_the_one_that_a_start_would_find() {
                 break;
             }
         }
+
         if ended == Ended::Quiet {
             break;
         }
     }
+
     let (least, least_from_backup) = squall_effort::pick((200, 0), (1_001, 6));
     assert!(
         revived >= least && from_backup >= least_from_backup,

@@ -178,16 +178,19 @@ impl Cluster {
             config.bug = self.setup.bug;
         }
         config.validate().map_err(|error| error.to_string())?;
+
         let now = self.now;
         let node = self.node_mut(id)?;
         node.boot = BootNumber(node.boot.0 + 1);
         node.durable = IoId { boot: node.boot, seq: 0 };
+
         let boot = Boot { now, entropy: id.0 << 32 | u64::from(node.boot.0), number: node.boot };
         node.core = Some(Core::new(
             config,
             boot,
             Restored { hard_state: node.disk.hard, log: node.disk.log.clone() },
         ));
+
         let (disk, started) =
             (node.disk.clone(), Event::Started(id, node.disk.hard, node.disk.log.last()));
         self.invariants.started(id, &disk);
@@ -289,6 +292,7 @@ impl Cluster {
         let Some(durable) = last else {
             return Ok(());
         };
+
         self.events.push(Event::Durable(id, durable));
         let node = self.node_mut(id)?;
         node.durable = durable;

@@ -89,6 +89,7 @@ fn limit(story: &mut Story, words: &[&str]) -> Ran {
             ));
         }
     }
+
     let size = story.cluster()?.nodes.len() as u64;
     story.assemble(size, setup)?;
     Ok(Shown::Events)
@@ -182,6 +183,7 @@ fn hard(story: &mut Story, words: &[&str]) -> Ran {
         [who, term, "vote", vote] => (who, term, Some(node(vote)?)),
         _ => return usage("hard NODE: TERM [vote NODE]"),
     };
+
     let cluster = story.prepare()?;
     for id in some_nodes(cluster, who.trim_end_matches(':'))? {
         let log = cluster.node(id)?.disk.log.clone();
@@ -209,6 +211,7 @@ fn fire(story: &mut Story, words: &[&str], becomes: RoleKind) -> Ran {
             render::role(core.role().kind())
         ));
     }
+
     cluster.tick(id)?;
     let after = cluster.node(id)?.core.as_ref().map_or(term, |core| core.hard_state().term);
     if !leads && after != term.next() {
@@ -324,6 +327,7 @@ fn durable(story: &mut Story, words: &[&str]) -> Ran {
         cluster.sync(id, count)?;
         return Ok(Shown::Events);
     }
+
     for who in words {
         for id in some_nodes(cluster, who)? {
             let writes = cluster.node(id)?.disk.in_flight();
@@ -421,6 +425,7 @@ fn in_flight(cluster: &Cluster, words: &[&str]) -> Result<Vec<usize>, String> {
         [link, which] => (link, *which),
         _ => return Err("expected `all`, `FROM->TO`, `FROM->TO #N` or `FROM->TO all`".to_owned()),
     };
+
     let link = link_of(link)?;
     let on_link = |m: &Message| (m.envelope.from.node, m.envelope.to.node) == link;
     let all: Vec<usize> = (0..cluster.network.len())
@@ -429,6 +434,7 @@ fn in_flight(cluster: &Cluster, words: &[&str]) -> Result<Vec<usize>, String> {
     if which == "all" {
         return Ok(all);
     }
+
     let nth = count_of(which.strip_prefix('#').ok_or("expected `#N` or `all`")?)?;
     let chosen = nth.checked_sub(1).and_then(|nth| all.get(nth));
     chosen

@@ -91,6 +91,7 @@ fn of_request(cluster: &Cluster, name: &str, words: &[&str]) -> Result<(), Strin
         Outcome::Abandoned => "abandoned".to_owned(),
         Outcome::Refused => "refused".to_owned(),
     };
+
     let expected = words.join(" ");
     if found == expected {
         Ok(())

@@ -39,10 +39,12 @@ fn stories_end_as_they_must() {
     if let Err(refusal) = may_run(var("CI").as_deref(), |name| var(name)) {
         panic!("{refusal}");
     }
+
     let mut settings = insta::Settings::clone_current();
     settings.set_snapshot_path("snapshots");
     settings.set_prepend_module_to_snapshot(false);
     settings.set_omit_expression(true);
+
     let mut broken = 0;
     settings.bind(|| {
         insta::glob!("*.story", |path| match tell(path, Setup::default()) {

@@ -116,6 +116,7 @@ impl Invariants {
             }
             Persist::Truncate { .. } => {}
         }
+
         ensure(disk.log.last().term <= disk.hard.term, || {
             format!(
                 "node {node} durably holds {}, but its durable term is {} only",
@@ -150,6 +151,7 @@ impl Invariants {
                 message.body.kind()
             )
         };
+
         match message.body {
             Body::RequestVote { .. } | Body::RequestHandedVote { .. } => {
                 ensure(voted_for(node), || {
@@ -239,6 +241,7 @@ impl Invariants {
             // A leader that commits an entry may proceed to other members in the same step.
             self.committed_by = Some(self.members.get(&node).unwrap_or(core.membership()).clone());
         }
+
         for index in known.0 + 1..=commit.0 {
             copy_entry(core.log(), LogIndex(index), &mut self.committed);
             self.committed_in.push(core.hard_state().term);

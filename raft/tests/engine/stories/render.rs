@@ -22,6 +22,7 @@ pub fn event(cluster: &Cluster, event: &Event) -> String {
             .and_then(|ticket| cluster.requests.get(ticket))
             .map_or("?", |(name, _)| name.as_str())
     };
+
     match event {
         Event::Arrived(m) => format!("{} arrives: {}", link(m), message(m)),
         Event::Lost(m) => format!("{} lost: {}", link(m), message(m)),
@@ -119,6 +120,7 @@ fn message(message: &Message) -> String {
         }
         other => other.kind().to_owned(),
     };
+
     let round =
         if envelope.round > 0 { format!(" round {}", envelope.round) } else { String::new() };
     format!("t{}{round} {body}", envelope.term)

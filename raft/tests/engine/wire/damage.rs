@@ -103,6 +103,7 @@ fn a_foreign_header_is_told_by_its_first_wrong_field() {
         error(&header(99, 2, u32::MAX)),
         frame(FrameError::Version { found: 2, supported: VERSION })
     );
+
     for kind in [0, 8, 255] {
         assert_eq!(error(&header(kind, 1, u32::MAX)), frame(FrameError::Kind { found: kind }));
     }

@@ -123,6 +123,7 @@ impl Fed {
                 _ => {}
             }
         }
+
         let was_refused = effects
             .iter()
             .any(|effect| matches!(effect, Effect::Observe(Observation::Refused { .. })));
@@ -133,6 +134,7 @@ impl Fed {
         );
         assert!(self.core.hard_state().term >= before.hard_state().term, "the term falls");
         assert!(self.core.commit_index() >= before.commit_index(), "the commit index falls");
+
         let committed = before.commit_index();
         assert_eq!(
             self.core.log().hash_at(committed),

@@ -49,6 +49,7 @@ fn control_messages_overtake_a_long_one() {
             expected.push(other.clone());
         }
     }
+
     assert_eq!(expected.len(), 4 * others.len(), "four parts and a last one");
     expected.push(said);
     assert_eq!(
@@ -106,6 +107,7 @@ fn a_command_keeps_no_receive_buffer_alive() {
         };
         let message = Message { envelope: Envelope { term: Term(1), ..Envelope::default() }, body };
         encode_message(&message, &limits, receiver.buffer()).expect("it is short enough");
+
         let Ok(Some(Incoming::Message(Message { body: Body::Append { entries, .. }, .. }))) =
             receiver.next()
         else {
@@ -135,6 +137,7 @@ fn parts_out_of_order_are_told() {
         };
         assert_eq!(refusal(&stream), expected);
     }
+
     for (found, found_kind) in [(0, Kind::Request), (2, Kind::Request), (1, Kind::Message)] {
         let mut stream = BytesMut::new();
         part(Kind::Part, 0, Kind::Request, b"a", &mut stream);
@@ -210,6 +213,7 @@ fn the_largest_numbers_fit_in_what_is_reckoned_for_them() {
         session: u32::MAX,
         round: u64::MAX,
     };
+
     let id = LogId::new(u64::MAX, u64::MAX);
     let len =
         |body| encoded(&Incoming::Message(Message { envelope, body }), &WIDE).len() - HEADER_LEN;
@@ -225,6 +229,7 @@ fn the_largest_numbers_fit_in_what_is_reckoned_for_them() {
             commit: id.index,
         })
     };
+
     for body in [
         Body::RequestVote { last: id },
         Body::Rejected { prev: id.index, hint: id },
@@ -234,6 +239,7 @@ fn the_largest_numbers_fit_in_what_is_reckoned_for_them() {
         let found = len(body) as u64;
         assert!(found <= ENVELOPE_BYTES, "{kind}: {found} of {ENVELOPE_BYTES}");
     }
+
     for command_bytes in [&[][..], &[0], &[64 << 20], &[1_000, 0, 100_000]] {
         let reckoned = command_bytes.iter().map(|bytes| *bytes as u64 + ENTRY_BYTES).sum::<u64>()
             + ENVELOPE_BYTES;
@@ -259,6 +265,7 @@ fn limits_that_contradict_each_other_are_refused_by_name() {
     ] {
         assert_eq!(limits.validate().unwrap_err().field, field);
     }
+
     assert_eq!(
         TIGHT.carry(&config::Limits::default()).unwrap_err().field,
         "codec.message_bytes_max"

@@ -127,6 +127,7 @@ fn every_field_of_a_message_must_be_there() {
         "round",
         "said",
     ];
+
     for ((tag, _), name) in heartbeat().into_iter().zip(names) {
         assert_eq!(missing(Kind::Message, &with(tag, vec![])), format!("message.{name}"));
     }
@@ -243,6 +244,7 @@ fn entries_that_do_not_follow_each_other_are_refused() {
     ] {
         assert_eq!(invalid(Kind::Message, &appending(&entries)), (field, found));
     }
+
     let behind_the_last = [pair(6, u64::MAX), number(3, 0), entry(6, 0, noop())].concat();
     assert_eq!(
         invalid(Kind::Message, &saying(nested(10, &behind_the_last))),
@@ -258,6 +260,7 @@ fn what_is_no_configuration_is_refused() {
         hear(Kind::Message, &of(&[number(1, 5), number(1, 2)])).is_ok(),
         "unpacked and unsorted, but one"
     );
+
     for (sets, found) in [
         (vec![], 0),
         (vec![number(2, 1)], 0),
@@ -313,6 +316,7 @@ fn absurd_protobuf_is_malformed() {
     ] {
         assert!(malformed(Kind::Message, &payload), "{:02x?}", &payload[..payload.len().min(20)]);
     }
+
     let mut deep = Vec::new();
     for _ in 0..200 {
         deep = nested(10, &deep);

@@ -48,18 +48,21 @@ pub fn samples() -> Vec<Sample> {
         },
         Sample { name: "ping", story: "A ping is a frame without payload.", said: Incoming::Ping },
     ];
+
     let say = |(name, story, body)| Sample {
         name,
         story,
         said: Incoming::Message(Message { envelope: ENVELOPE, body }),
     };
     samples.extend(bodies().map(say));
+
     let ask = |(name, story, request)| Sample {
         name,
         story,
         said: Incoming::Request { id: 1_000, request },
     };
     samples.extend(requests().map(ask));
+
     let tell =
         |(name, story, reply)| Sample { name, story, said: Incoming::Reply { id: 1_000, reply } };
     samples.extend(replies().map(tell));
@@ -90,6 +93,7 @@ fn bodies() -> [(&'static str, &'static str, Body); 25] {
         entry(7, 46, Payload::Configuration(Arc::new(joint))),
         entry(7, 47, Payload::Command(Bytes::new())),
     ];
+
     let long = [entry(6, 43, Payload::Command(Bytes::from(vec![b'.'; 300])))];
     let append = |entries: &[Entry]| Body::Append {
         prev: LogId::new(6, 42),
@@ -340,6 +344,7 @@ pub fn message_of_members() -> impl Strategy<Value = Message> {
         (index(), index()).prop_map(|(tail, matched)| Body::HeartbeatAck { tail, matched }),
         body(),
     ];
+
     (1..5u64, 0..3u32, 0..4u64, body).prop_map(|(term, session, round, body)| {
         let term = Term(term).max(body.first_term());
         Message { envelope: Envelope { term, session, round, ..ENVELOPE }, body }
@@ -358,6 +363,7 @@ pub fn anything() -> impl Strategy<Value = Incoming> {
             })
         },
     );
+
     prop_oneof![
         1 => hello,
         6 => message().prop_map(Incoming::Message),
@@ -495,6 +501,7 @@ fn payload() -> impl Strategy<Value = Payload> {
         let configuration = described.unwrap_or(configuration);
         Payload::Configuration(Arc::new(configuration))
     });
+
     prop_oneof![
         1 => Just(Payload::Noop), 4 => bytes().prop_map(Payload::Command), 1 => configuration
     ]
@@ -528,6 +535,7 @@ fn reply() -> impl Strategy<Value = Reply> {
         Reply::Forgotten,
         Reply::Campaigning,
     ];
+
     prop_oneof![
         number().prop_map(|session| Reply::Registered { session: SessionId(session) }),
         (number(), bytes())

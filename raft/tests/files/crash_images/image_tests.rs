@@ -117,6 +117,7 @@ fn writes_and_lengths_are_lost_one_by_one() {
         left_of(&start, &done(std::slice::from_ref(&cut))),
         [image(&[("a", "..")]), start.clone()]
     );
+
     let contents = left_of(&start, &done(&[cut, longer.clone()]));
     assert_eq!(contents, ["..", "..\0", "...", "...."].map(|content| image(&[("a", content)])));
     assert_eq!(
@@ -124,6 +125,7 @@ fn writes_and_lengths_are_lost_one_by_one() {
         std::slice::from_ref(&start),
         "it is longer already"
     );
+
     let written = left_of(&start, &done(&[write("a", "ab")]));
     for content in ["....", "ab.."] {
         assert!(written.contains(&image(&[("a", content)])), "{written:?}");
@@ -151,10 +153,12 @@ fn what_a_failed_sync_has_forgotten_no_later_one_makes_durable() {
     let mut record = done(&[write("a", "abcd")]);
     record.push(failed);
     record.extend(done(&[sync("a")]));
+
     let found = left_of(&start, &record);
     assert!(found.contains(&start) && found.contains(&image(&[("a", "abcd")])), "{found:?}");
     // A later write that is synced survives, whatever happened to the bytes below it.
     record.extend(done(&[write_sync("a", "XY")]));
+
     let found = left_of(&start, &record);
     assert!(
         found.contains(&image(&[("a", "XY..")])) && found.contains(&image(&[("a", "XYcd")])),

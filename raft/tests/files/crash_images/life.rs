@@ -256,6 +256,7 @@ impl Life {
                 break;
             }
         }
+
         self.stream.clear();
         self.stop();
         self.start()
@@ -271,6 +272,7 @@ impl Life {
         if !allowed.iter().any(|mark| mark.state == state) {
             return Err(objection(&state, allowed));
         }
+
         self.record.marks.push(Mark {
             state: state.clone(),
             from: ended,

@@ -126,6 +126,7 @@ fn layouts() -> impl Iterator<Item = Options> {
         zeroed(256 << 10, 4_096), // ahead of batches of up to four sectors
         zeroed(1 << 20, 8_192),   // ahead of all batches
     ];
+
     // A low effort takes one that is not reserved, and one that is zeroed.
     let (first, stride) = squall_effort::pick((1, 5), (0, 1));
     all.into_iter().skip(first).step_by(stride)

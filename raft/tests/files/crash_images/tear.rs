@@ -89,6 +89,7 @@ fn some(count: usize, draws: &mut Draws) -> Vec<Vec<Sector>> {
             lists.push((0..count).map(fate).collect());
         }
     }
+
     lists.extend(
         (0..DRAWN).map(|_| (0..count).map(|_| [Old, New, Cut, Garbage][draws.below(4)]).collect()),
     );
@@ -120,10 +121,12 @@ fn small_writes_have_every_fate() {
     let Tears { fates, exhaustive } = tears(SECTOR, &bytes, &mut Draws(1));
     assert!(exhaustive);
     assert_eq!(fates.len(), 2 + 2 * 16);
+
     let mut contents: Vec<Vec<u8>> =
         fates.iter().map(|pieces| applied(vec![1; 600], pieces)).collect();
     assert_eq!(contents[0], vec![1; 600]);
     assert_eq!(*contents.last().unwrap(), [vec![1; SECTOR], vec![7; 2 * SECTOR]].concat());
+
     contents.sort();
     contents.dedup();
     assert!(contents.len() > 20, "{}", contents.len());

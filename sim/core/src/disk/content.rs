@@ -245,12 +245,14 @@ mod tests {
         content.write(PAGE as u64 - 10, &[0; 3 * PAGE]);
         assert_eq!((content.len(), content.data_len()), (4 * PAGE as u64 - 10, PAGE as u64 - 10));
         assert_eq!((content.pages.len(), content.last.len()), (1, 100));
+
         let mut read = vec![9; 2 * PAGE];
         assert_eq!(content.read(0, &mut read), 2 * PAGE);
         assert!(
             read[..PAGE - 10].iter().all(|byte| *byte == 7)
                 && read[PAGE - 10..].iter().all(|byte| *byte == 0)
         );
+
         // Bytes that begin with zeros and end with a 1 are written.
         content.write(2 * PAGE as u64, &[0, 0, 1]);
         assert_eq!(content.data_len(), 2 * PAGE as u64 + 3);
@@ -269,6 +271,7 @@ mod tests {
         assert!(
             !content.holds(2 * PAGE as u64 + 3, &[0, 0, 1]) && !content.holds(1, &[7; PAGE - 10])
         );
+
         let clone = content.clone();
         content.write(0, &[0; PAGE]);
         assert_eq!(

@@ -159,19 +159,23 @@ impl Disk {
                 (len > 0 && len <= limit).then(|| (id, 0, (limit - len) / SECTOR + 1))
             })
             .collect();
+
         let total: u64 = spans.iter().map(|(_, from, to)| to - from).sum();
         let Some((id, slot)) = place(&spans, below(draw(stamp, 0, Field::AstrayTo), total)) else {
             return Ok(false);
         };
+
         let at = slot * SECTOR;
         if id == own && at < offset + len && offset < at + len {
             return Ok(false);
         }
+
         if let Some(target) = self.files[id.at()].as_mut().map(Arc::make_mut) {
             target.part();
             target.scarred = true;
             target.media.write(at, bytes);
         }
+
         let file = self.files[own.at()].as_mut().map(Arc::make_mut).ok_or(DiskError::NotFound)?;
         file.write(stamp, offset, bytes.clone())?;
         file.part();
@@ -203,6 +207,7 @@ impl Disk {
                 Some((id, 0, self.files[id.at()].as_deref()?.media.data_len().div_ceil(SECTOR)))
             })
             .collect();
+
         let total: u64 = spans.iter().map(|(_, from, to)| to - from).sum();
         (0..TRIES).find_map(|n| {
             let (id, sector) = place(&spans, below(draw(stamp, n, Field::AstrayFrom), total))?;
@@ -232,6 +237,7 @@ impl File {
             }
             extent.flips += 1;
         }
+
         // A pending edit lies over this byte in the page cache, and the page cache does not rot.
         let covered = |edit: &Pending<Edit>| match &edit.what {
             Edit::Write { offset, bytes } => {
@@ -239,6 +245,7 @@ impl File {
             }
             Edit::Truncate { len } => position >= *len,
         };
+
         if self.edits.iter().any(covered) {
             return false;
         }

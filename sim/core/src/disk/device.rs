@@ -319,6 +319,7 @@ impl Device {
                 left_out.push(issued.what);
                 continue;
             }
+
             let bits = self.draw(issued.stamp, 0, Field::ExecutedAtCrash);
             let decided = decided.filter(|_| at == serving);
             let is_executed = decided.unwrap_or(bits & 1 == 1);
@@ -339,6 +340,7 @@ impl Device {
             } else {
                 left_out.push(issued.what);
             }
+
             if !left_out.is_empty() && !reorders {
                 break;
             }

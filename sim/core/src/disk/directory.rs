@@ -200,6 +200,7 @@ impl Folder {
                 parted.apply(&change.what);
             }
         }
+
         // Durable changes are dropped, unless they lie over a change that stays.
         let mut below: Vec<Change> = Vec::new();
         self.changes.retain(|change| {

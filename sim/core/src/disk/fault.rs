@@ -280,6 +280,7 @@ impl Disk {
         {
             return self.lie(issued, outside_atlas);
         }
+
         let (what, stamp) = (issued.what.clone(), issued.stamp);
         let result = self.execute_taking(&mut issued.what, stamp);
         let is_full = result == Err(DiskError::NoSpace);

@@ -234,6 +234,7 @@ impl File {
             }
             from = from.min(self.promise(edit));
         }
+
         self.edits = edits;
         self.settle();
         from
@@ -277,6 +278,7 @@ impl File {
             }
             self.edits.push(edit);
         }
+
         if reverts {
             self.edits.retain(|edit| edit.hold != Hold::Forgotten);
         }

@@ -125,6 +125,7 @@ impl Disk {
         if self.tree.is_some() && self.execute_in_tree(op, stamp)? {
             return Ok(DiskReply::Done);
         }
+
         match op {
             DiskOp::Write { file, offset, bytes } => {
                 self.file_mut(file)?.write(stamp, *offset, std::mem::take(bytes))?

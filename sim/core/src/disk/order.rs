@@ -13,6 +13,7 @@ pub(super) fn depends(later: &DiskOp, earlier: &DiskOp) -> bool {
     if one.folder && two.folder || one.all || two.all {
         return true;
     }
+
     let shared = one
         .files
         .iter()
@@ -21,6 +22,7 @@ pub(super) fn depends(later: &DiskOp, earlier: &DiskOp) -> bool {
     if !shared {
         return false;
     }
+
     match (&one.range, &two.range) {
         (Some(_), _) if two.is_sync => false,
         (Some(a), Some(b)) => !(one.is_read && two.is_read) && a.0 < b.1 && b.0 < a.1,
@@ -118,6 +120,7 @@ mod tests {
             (DiskOp::List, write("a", 0), true),
             (write("a", 0), DiskOp::List, true),
         ];
+
         for (later, earlier, wanted) in cases {
             assert_eq!(depends(&later, &earlier), wanted, "{later:?} behind {earlier:?}");
         }

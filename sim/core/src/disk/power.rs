@@ -144,12 +144,14 @@ impl Failing<'_> {
             if kept {
                 folder.media.apply(&pending.what);
             }
+
             if kept
                 && !pending.promised
                 && let Some(parted) = &mut folder.parted
             {
                 parted.apply(&pending.what);
             }
+
             if !kept && pending.promised {
                 folder.scarred = true;
                 self.loss.broken += 1;
@@ -181,6 +183,7 @@ impl Failing<'_> {
             edits.into_iter().partition(|edit| matches!(edit.hold, Hold::Astray { .. }));
         let (synced_end, torn_before) =
             (if astray.is_empty() { 0 } else { file.media.data_len() }, self.loss.writes_torn());
+
         // A lying device keeps accepted writes in its own cache and writes them to the medium in
         // order. A drawn prefix of them survives. The rest leaves no trace.
         let lies: Vec<Stamp> =
@@ -188,6 +191,7 @@ impl Failing<'_> {
         let mut kept = lies
             .first()
             .map_or(0, |first| below((self.draw)(*first, 0, Field::LiesKept), lies.len() as u64));
+
         for edit in others {
             if edit.is_broken_lie() && kept == 0 {
                 self.lose(file, &edit);
@@ -196,6 +200,7 @@ impl Failing<'_> {
                 self.edit(file, &edit);
             }
         }
+
         // Data that a torn write has left proves nothing, because it may be the rest of the
         // misdirected one.
         let whole_end = if self.loss.writes_torn() > torn_before { synced_end } else { u64::MAX };
@@ -203,6 +208,7 @@ impl Failing<'_> {
             self.astray(file, &edit, whole_end);
         }
         file.len = file.media.len();
+
         let broken = std::mem::take(&mut self.broken);
         if file.parted.as_ref().is_some_and(|parted| !parted.same(&file.media)) {
             self.loss.broken += broken;
@@ -229,6 +235,7 @@ impl Failing<'_> {
             }
             return;
         }
+
         let fate = if edit.hold == Hold::Forgotten {
             self.loss.lost_bytes += edit.what.len();
             WriteFate::Lost
@@ -272,6 +279,7 @@ impl Failing<'_> {
         );
         let (has_gap, kept) = (self.has_gap, !self.has_gap && self.is_kept(edit));
         self.has_gap |= is_ordered && resizes && !kept;
+
         let draw = |stamp, sector, field| match (field, (self.draw)(stamp, sector, field)) {
             (Field::CutAt, _) if has_gap => 0,
             // An append is cut, and any other write is torn in whole sectors.
@@ -279,6 +287,7 @@ impl Failing<'_> {
             (Field::Garbage, bits) if is_ordered => bits | 1,
             (_, bits) => bits,
         };
+
         let images = std::iter::once(&mut file.media).chain(&mut file.parted);
         let (mut fate, mut lost_bytes) = (WriteFate::Kept, 0);
         for image in images {
@@ -310,6 +319,7 @@ impl Pending<Edit> {
         let Edit::Write { offset, bytes } = &self.what else {
             return (WriteFate::Lost, 0);
         };
+
         let cut = draw(self.stamp, 0, Field::CutAt);
         match cut & 3 {
             TORN_IN_SECTORS => write_sectors(image, *offset, bytes, |sector, field| {
@@ -343,6 +353,7 @@ fn write_sectors(
         let end = position + part.len() as u64;
         let is_last_in_sector = end.is_multiple_of(SECTOR) || end >= medium.len();
         of += 1;
+
         if draw(sector, Field::Sector) & 1 == 0 {
             lost_bytes += part.len() as u64;
         } else if noise & 7 == 0 && is_last_in_sector {
@@ -356,6 +367,7 @@ fn write_sectors(
         position += part.len() as u64;
         rest = later;
     }
+
     let fate = match kept {
         0 if garbage == 0 => WriteFate::Lost,
         all if all == of => WriteFate::Kept,
@@ -476,16 +488,19 @@ mod tests {
                 DiskOp::Remove { file: gone },
                 create(&fresh),
             ];
+
             for (op, ordinal) in ops.iter().zip(0..) {
                 disk.execute(op, Stamp { boot: 1, ordinal }).expect("a legal operation");
             }
             fail(&mut disk, seed);
+
             let there = |name: &str| disk.promised(&name.into()).is_some();
             assert!(there("kept"));
             assert!(there("old") != there("new"), "a rename happens or does not");
             created.insert(there("fresh"));
             renamed.insert(there("new"));
             removed.insert(!there("gone"));
+
             let names: Vec<FileName> =
                 disk.promised_files().map(|(name, _)| name.clone()).collect();
             assert_eq!(

@@ -101,6 +101,7 @@ fn a_sync_that_failed_forgets_and_no_later_one_makes_good_for_it() {
             device.disk().promised(&name()).is_some_and(super::Content::is_empty),
             "nobody was promised anything"
         );
+
         if seed % 2 == 0 {
             device.begin_boot(2); // on the same page cache
         }
@@ -112,12 +113,14 @@ fn a_sync_that_failed_forgets_and_no_later_one_makes_good_for_it() {
         }
         ok(&mut device, sync());
         ok(&mut device, write_sync(1_000, 2, 10));
+
         let promised = promised(device.disk())[&name()].clone();
         assert!(
             promised[..500].iter().all(|byte| *byte == promised[0]) && promised[1_000..] == [2; 10]
         );
         assert!(device.disk().is_intact());
         assert_eq!(device.lose_power().broken, 0, "nobody was promised what is gone");
+
         let left = read(&mut device);
         assert_eq!(left, promised);
         lost += usize::from(!seen.is_empty() && left[0] == 0);
@@ -171,16 +174,19 @@ fn a_name_that_a_sync_forgot_is_gone_unless_it_is_given_again() {
         device.inflict(7, errors(SYNC, Some(1)));
         ok(&mut device, DiskOp::Create { file: name() });
         assert_eq!(carry_out(&mut device, DiskOp::SyncDir).result, Err(DiskError::Io));
+
         device.begin_boot(2);
         ok(&mut device, DiskOp::SyncDir);
         let mut again = device.clone();
         ok(&mut again, DiskOp::Create { file: other() });
         ok(&mut again, DiskOp::Rename { from: other(), to: name() });
         ok(&mut again, DiskOp::SyncDir);
+
         let is_promised = |device: &Device| device.disk().promised(&name()).is_some();
         assert!(is_promised(&again) && again.disk().is_intact());
         again.lose_power();
         assert!(is_promised(&again));
+
         let was_promised = is_promised(&device);
         assert_eq!(device.lose_power().broken, 0);
         assert_eq!(is_promised(&device), was_promised);
@@ -219,6 +225,7 @@ fn the_atlas_keeps_what_a_liar_promised_and_only_that() {
                     Some(DiskAnomaly::Lied)
                 );
             }
+
             assert_eq!(
                 device.disk().media(&name()).map(super::Content::len),
                 Some(0),
@@ -230,10 +237,12 @@ fn the_atlas_keeps_what_a_liar_promised_and_only_that() {
                 "and all is promised"
             );
             assert!(device.disk().is_intact(), "whoever reads finds it");
+
             let loss = device.lose_power();
             assert_eq!(loss.spared > 0, !outside_atlas);
             broken += usize::from(loss.broken > 0);
             assert_eq!(device.disk().is_intact(), loss.broken == 0);
+
             let left = read(&mut device);
             assert!(
                 left.iter().all(|byte| *byte == 1) && left.len().is_multiple_of(512),
@@ -264,12 +273,14 @@ fn a_full_device_refuses_what_grows_and_takes_what_fits() {
     device.inflict(7, DiskFault::Full { free_bytes: 100 });
     ok(&mut device, write_sync(0, 1, 1_000));
     ok(&mut device, write_sync(1_000, 1, 100));
+
     let Completed { result, touch, .. } = carry_out(&mut device, write_sync(1_100, 1, 1));
     assert_eq!((result, touch), (Err(DiskError::NoSpace), Some(DiskAnomaly::NoRoom)));
     assert_eq!(
         carry_out(&mut device, DiskOp::Allocate { file: name(), len: 5_000 }).result,
         Err(DiskError::NoSpace)
     );
+
     ok(&mut device, DiskOp::Create { file: "other".into() });
     ok(&mut device, DiskOp::Truncate { file: name(), len: 500 });
     ok(
@@ -296,6 +307,7 @@ fn rot_flips_bits_that_stay_promised_and_spares_the_end_of_a_log() {
     for n in 0..40 {
         ok(&mut device, write_sync(n * 512, 255, 512));
     }
+
     let rot = DiskFault::Rot { key: 3, bits: 12, within_ppm: (0, 900_000), outside_atlas: false };
     assert_eq!(device.inflict(7, rot), FaultOutcome::Rotted { flipped: 12, spared: 0 });
     assert!(!device.disk().is_intact());
@@ -303,11 +315,13 @@ fn rot_flips_bits_that_stay_promised_and_spares_the_end_of_a_log() {
         promised(device.disk())[&name()].iter().all(|byte| *byte == 255),
         "what was promised is remembered"
     );
+
     let zeros: u32 = read(&mut device).iter().map(|byte| byte.count_zeros()).sum();
     assert!(
         (1..=12).contains(&zeros) && zeros.is_multiple_of(2),
         "{zeros}: two may hit the same bit"
     );
+
     let last =
         DiskFault::Rot { key: 3, bits: 9, within_ppm: (980_000, 1_000_000), outside_atlas: false };
     assert_eq!(
@@ -331,10 +345,12 @@ fn what_goes_astray_lies_elsewhere_and_is_missed_when_the_power_fails() {
         );
         assert_eq!(read(&mut device)[20 * 512], 2, "the page cache shows it");
         assert!(!device.disk().is_intact(), "what it has overwritten shows");
+
         let mut early = device.clone();
         assert_eq!(early.lose_power().spared, 1, "nothing lies behind it, so nobody could miss it");
         assert_eq!(carry_out(&mut device, write_sync(21 * 512, 3, 512)).touch, None);
         assert_eq!(device.lose_power().spared, 0);
+
         let left = read(&mut device);
         assert_eq!((left[20 * 512], left[21 * 512]), (0, 3));
         assert_eq!(left[..17 * 512].iter().filter(|byte| **byte == 2).count(), 512);

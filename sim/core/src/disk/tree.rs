@@ -172,6 +172,7 @@ impl Disk {
                 left.push(change);
             }
         }
+
         synced.iter().rev().for_each(|change| self.folder.media.apply(change));
         self.folder.changes.extend(left.into_iter().rev());
         self.collect();

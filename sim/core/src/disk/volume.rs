@@ -73,6 +73,7 @@ impl Volume {
             Ok(DiskReply::Bytes(bytes)) => Some((file, bytes)),
             _ => None,
         };
+
         let files = Vec::from_iter(files.into_iter().filter_map(read));
         let mut places = files.iter().flat_map(|(file, bytes)| {
             (0..bytes.len()).filter(|at| bytes[*at] != 0).map(move |at| (file, bytes, at))

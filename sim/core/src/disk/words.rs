@@ -37,6 +37,7 @@ pub(crate) fn fault(fault: &DiskFault, outcome: FaultOutcome) -> String {
         DiskFault::Replace => "is replaced by an empty one".to_owned(),
         DiskFault::Slip(kind) => slip(kind).to_owned(),
     };
+
     match outcome {
         FaultOutcome::Suppressed => {
             format!("is spared a fault that no cluster would survive ({effect})")

@@ -99,6 +99,7 @@ mod tests {
             "it is damaged already"
         );
         assert!(survives(&[voters(&[1, 2, 3])], |_| false, NodeId(9)), "it has no vote");
+
         let joint =
             Configuration::from_parts(ids(&[1, 2, 3]), ids(&[3, 4, 5]), []).expect("two sets");
         assert!(survives(std::slice::from_ref(&joint), |node| node.0 == 1, NodeId(5)));
@@ -119,11 +120,13 @@ mod tests {
                 .map(NodeId)
                 .collect::<Vec<_>>()
         };
+
         for (new, old) in (1..32).flat_map(|new| (0..32).map(move |old| (new, old))) {
             let Ok(configuration) = Configuration::from_parts(members(new), members(old), [])
             else {
                 continue;
             };
+
             for damaged in 0..32_u64 {
                 let hit = NodeId(1 + damaged % 5);
                 let is_damaged = |node: NodeId| damaged >> (node.0 - 1) & 1 == 1;

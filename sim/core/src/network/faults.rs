@@ -136,6 +136,7 @@ impl Link {
                 passage.fate.copy_delay_ns.map(|delay_ns| now_ns.saturating_add(delay_ns));
             self.last_stray_ns = self.last_stray_ns.max(passage.copy_due_ns.unwrap_or(0));
         }
+
         if leaves_lane && passage.fate.arrives() {
             // The lane does not wait for this message, and this message does not wait for the lane.
             self.last_due_ns = last_due_ns;
@@ -143,6 +144,7 @@ impl Link {
             passage.due_ns = now_ns.saturating_add(passage.fate.delay_ns);
             self.last_stray_ns = self.last_stray_ns.max(passage.due_ns);
         }
+
         let is_garbled = passage.fate.arrives() && self.garbled_last();
         if is_garbled {
             passage.fate.lost = true;
@@ -169,6 +171,7 @@ impl Link {
         if let Some(latency_ns) = latency_ns {
             (weather.latency_min_ns, weather.latency_max_ns) = latency_ns;
         }
+
         if let Some(loss_ppm) = chosen.and_then(|chosen| chosen.loss_ppm) {
             weather.loss_ppm = loss_ppm;
         }

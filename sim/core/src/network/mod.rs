@@ -211,11 +211,13 @@ impl Link {
             let fate = Fate { cut: true, ..Fate::default() };
             return Passage { fate, due_ns: now_ns, tie: 0, copy_due_ns: None };
         }
+
         let latency = draw.bits(Field::Latency);
         let mut fate = Fate { delay_ns: self.latency_ns(latency), ..Fate::default() };
         if self.weather.loss_ppm > 0 {
             fate.lost = chance_ppm(draw.bits(Field::Lost), self.weather.loss_ppm);
         }
+
         if !fate.lost {
             self.disturb(&draw, &mut fate);
         }
@@ -223,6 +225,7 @@ impl Link {
         if let Some(due_ns) = copy_due_ns {
             self.last_stray_ns = self.last_stray_ns.max(due_ns);
         }
+
         // The tie-break uses the lowest bits of the latency draw. They are independent of the
         // latency, which uses the highest.
         Passage { fate, due_ns: self.due_ns(now_ns, lane, &fate), tie: latency, copy_due_ns }

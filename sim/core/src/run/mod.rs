@@ -216,6 +216,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             plan.safety.0,
             &mut outputs,
         );
+
         let mut faults = faults.without(A::CANNOT).without(&cannot);
         faults.ignores(ignored);
         let (checks, spec) = (options.checks, system.spec());
@@ -254,6 +255,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             hooks,
             options,
         };
+
         run.arena.watched(watch);
         run.arena.measure(S::Process::payload_bytes);
         if let Some(limits) = driver {
@@ -271,6 +273,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             self.arena.set_clock_offset(NodeId(node), clock.offset.0, &mut both);
             self.arena.set_clock_rate(NodeId(node), clock.rate_ppm, &mut both);
         }
+
         if S::HAS_OUTSIDE {
             self.arena.start(NodeId(self.plan.nodes + 1), &mut both);
         }
@@ -353,6 +356,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         if self.are_hooks_due() {
             self.notify(Notice::Stepped, observer);
         }
+
         match step {
             Step::Internal => {}
             Step::AtDiskOp { node, nth } => self.at_disk_op(node, nth, observer),
@@ -367,10 +371,12 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
                 });
             }
         }
+
         if self.are_hooks_due() {
             self.notify(Notice::Acted, observer);
         }
         self.fire_triggers(observer);
+
         let of_arena =
             |arena: &mut A| arena.violation().map(|violation| Caught::by("driver", violation));
         if let Some(violation) =
@@ -378,6 +384,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         {
             self.ended = Some(Ending::Violated(violation));
         }
+
         if !self.sight().halted.is_empty() || !self.sight().recovered.is_empty() {
             self.supervise(observer);
         }
@@ -385,6 +392,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         if !self.plan.never.is_empty() {
             self.watch_excluded();
         }
+
         if self.ended.is_some() {
             self.tried.settle(None, &self.judge.sight().disks);
             self.notify(Notice::Ended, observer);

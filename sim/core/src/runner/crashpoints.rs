@@ -162,6 +162,7 @@ pub fn walk<S: System>(
         let Some(op) = usize::try_from(node.0).ok().and_then(|at| ops.get_mut(at)) else {
             continue;
         };
+
         *op += 1;
         if trunk.is_in_safety_phase() {
             if let Some(before) = before.filter(|_| part.has(*op)) {
@@ -170,10 +171,12 @@ pub fn walk<S: System>(
             walker.walk.facts = spy.facts.clone();
             told(trunk.now_ns(), &walker.walk);
         }
+
         if part.failures_max > 0 && walker.walk.failures.len() >= part.failures_max {
             break;
         }
     }
+
     walker.walk.facts = spy.facts;
     // A run that fails without a crash says nothing about crash points.
     if let Some(violation) = trunk.is_over().then(|| trunk.finish(&mut ()).violation).flatten() {
@@ -283,6 +286,7 @@ impl<S: System> Walker<'_, S> {
                 self.in_recovery(node, op, &before, &Saved::of(&branch, Some(crashed)), crashed.1);
             }
         }
+
         if events > RECOVERY_EVENTS_MAX {
             return Err(Violation::new(
                 Property::Stuck,

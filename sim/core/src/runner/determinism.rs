@@ -184,12 +184,14 @@ mod tests {
                 }
             })
         };
+
         let compared = |first, second| first_difference(&said(first), &said(second));
         let difference = compared(&["a", "b", "c"], &["a", "x", "c"]).expect("a difference");
         assert_eq!(
             (difference.event, difference.at_ns, &*difference.first, &*difference.second),
             (2, 20, "b", "x")
         );
+
         let difference = compared(&["a"], &["a", "b"]).expect("a difference");
         assert_eq!(
             (difference.event, &*difference.first, &*difference.second),

@@ -115,6 +115,7 @@ impl Ran {
             last_events,
             cpu_ns_apart: 0,
         };
+
         Self {
             judged,
             cause,
@@ -190,6 +191,7 @@ pub fn judge_telling<S: System>(
         (matches!(came_to, CameTo::Nothing), came_to.failure(&plan, moments));
     let mut ran = Ran { tried, ..Ran::new(plan, how, came_to.outcome(), failure) };
     ran.judged.cpu_ns_apart = cpu_ns_apart;
+
     let is_repeatable = if hangs {
         true // Another run would not end either.
     } else if ran.judged.failure.is_some() {
@@ -198,6 +200,7 @@ pub fn judge_telling<S: System>(
     } else {
         !how.twice || again(&mut ran.judged, subject, how)?
     };
+
     if !is_repeatable {
         compare(&mut ran, subject, how)?;
     }
@@ -338,6 +341,7 @@ impl CameTo {
             }
             (None, _) => return (None, None),
         };
+
         if let (None, Self::Outcome(outcome, _)) = (&failure, self) {
             excluded.retain(|(_, mark)| outcome.marks.contains_key(mark));
             if let Some((at_ns, first)) = excluded.into_iter().min() {
@@ -494,6 +498,7 @@ fn gather<S: System>(
     if let Some(violation) = judged.outcome.as_ref().and_then(|outcome| outcome.violation.clone()) {
         recorder = recorder.explaining(violation);
     }
+
     let Attempt { came_to, observer, cpu_ns_apart, .. } =
         attempt(&judged.plan, subject, how, None, Box::new(recorder))?;
     judged.cpu_ns_apart += cpu_ns_apart;
@@ -534,6 +539,7 @@ fn compare<S: System>(ran: &mut Ran, subject: &S, how: How) -> Result<(), Settin
         };
         difference?
     };
+
     match difference {
         Some(difference) => {
             ran.judged.last_events.clone_from(&difference.events);

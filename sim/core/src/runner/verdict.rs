@@ -311,6 +311,7 @@ mod tests {
             (either.clone(), Did::Nothing, None),
             (either, safety, Some((10, Property::Expect))),
         ];
+
         for (expect, did, wanted) in cases {
             let failure = against(&expect, did);
             assert_eq!(

@@ -148,6 +148,7 @@ impl Chronicle {
             chronicler.add_logs();
             Some((probe, chronicler))
         })?;
+
         let from_ns = events.front().filter(|_| skipped > 0).map_or(0, |(entry, _)| entry.at_ns);
         let operations = &probe.course.operations;
         let answered = operations
@@ -162,6 +163,7 @@ impl Chronicle {
                     .then(|| (rank, Entry::new(at_ns, node, kind, &text), None)),
             );
         };
+
         for struck in &probe.course.faults {
             let (fault, node) = (&plan.faults[struck.fault], struck.nodes[0]);
             let nodes =
@@ -173,6 +175,7 @@ impl Chronicle {
                 Kind::Fault,
                 format!("FAULT {} hits {nodes}: {}", fault.id, effect(&fault.what)),
             );
+
             if struck.ends_ns > struck.at_ns {
                 add(
                     Rank::Start,
@@ -183,6 +186,7 @@ impl Chronicle {
                 );
             }
         }
+
         for called in operations {
             let is_next = ends.contains(&called.at_ns)
                 && (called.at_ns < called.ends_ns || called.outcome.is_none());
@@ -194,6 +198,7 @@ impl Chronicle {
                 Kind::Operation,
                 format!("c{} begins {}", called.client, called.question),
             );
+
             if let Some(outcome) = &called.outcome {
                 add(
                     Rank::Outcome,
@@ -204,11 +209,13 @@ impl Chronicle {
                 );
             }
         }
+
         if probe.cause.as_ref().is_some_and(Cause::is_in_history) {
             // The chronicle ends with the wrong answer.
             all.retain(|(rank, entry, _)| *rank <= Rank::Outcome || entry.at_ns < until_ns);
         }
         all.sort_by_key(|(rank, entry, _)| (entry.at_ns, *rank));
+
         let places = BTreeMap::from_iter(
             all.iter().enumerate().filter_map(|(at, (_, entry, _))| Some((entry.number?, at))),
         );
@@ -220,6 +227,7 @@ impl Chronicle {
             };
             Entry { cause, ..entry }
         };
+
         let mut entries = Vec::from_iter(all.into_iter().enumerate().map(linked));
         if system.has_programs() {
             entries.iter_mut().for_each(|entry| name_clients(&mut entry.text, plan.nodes + 1));
@@ -345,6 +353,7 @@ impl<P: Described> Observer<P> for Chronicler {
         if at_ns > self.until_ns {
             return;
         }
+
         let (input, mut text) = (self.inputs.get(&node).copied(), self.clients.words(&event));
         let (kind, cause) = match event {
             WorldEvent::Sent { to, message, fate, .. } => {
@@ -401,6 +410,7 @@ impl<P: Described> Observer<P> for Chronicler {
             WorldEvent::DiskTouched { .. } | WorldEvent::DiskFaulted { .. } => (Kind::Fault, None),
             _ => (Kind::Condition, None),
         };
+
         match event {
             WorldEvent::Observed { observation, .. } if P::member(observation).is_some() => {
                 self.machines.extend(
@@ -409,6 +419,7 @@ impl<P: Described> Observer<P> for Chronicler {
             }
             _ => text = self.with_machines(text),
         }
+
         if let (Kind::Received { .. } | Kind::Dropped, Some(receiver)) = (kind, other) {
             node = receiver;
         }
@@ -418,6 +429,7 @@ impl<P: Described> Observer<P> for Chronicler {
         ) {
             self.inputs.insert(node, number);
         }
+
         self.events.push_back((
             Entry { number: Some(number), ..Entry::new(at_ns, node, kind, &text) },
             cause,
@@ -444,6 +456,7 @@ impl<P: Described> Observer<P> for Chronicler {
         if !self.with_states || at_ns > self.until_ns {
             return;
         }
+
         nodes.each_node(&mut |look| {
             let node = look.node.0;
             let Some((last, _)) =

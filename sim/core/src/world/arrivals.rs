@@ -203,6 +203,7 @@ impl<P: Process> World<P> {
             node.disk_event = Some(self.queue.push(self.now_ns, nth, What::Disk(index(at))));
             return Some(step);
         }
+
         let Completed { issued, result, touch } = node.device.complete()?;
         self.counters.disk_ops += 1;
         self.counters.syncs += u64::from(issued.what.is_sync() && result.is_ok());
@@ -213,6 +214,7 @@ impl<P: Process> World<P> {
                 WorldEvent::DiskTouched { node: node.id, op: issued.op, touch },
             );
         }
+
         let disk = node.device.disk();
         let event = WorldEvent::DiskDone {
             node: node.id,
@@ -221,6 +223,7 @@ impl<P: Process> World<P> {
             result: &result,
             disk,
         };
+
         self.trace.emit(self.now_ns, observer, event);
         self.schedule_disk(at);
         if self.nodes[at].holds() {
@@ -255,11 +258,13 @@ impl<P: Process> World<P> {
         if node.timer.is_none_or(|armed| armed.ticket != ticket) {
             return false;
         }
+
         node.timer = None;
         if node.paused {
             // `resume` arms the timer again.
             return false;
         }
+
         let local = node.clock.local(self.now_ns);
         let Some(deadline) = node.process.as_ref().and_then(Process::deadline) else {
             return false;
@@ -268,6 +273,7 @@ impl<P: Process> World<P> {
             self.arm(at);
             return false;
         }
+
         self.counters.timers += 1;
         self.trace.emit(self.now_ns, observer, WorldEvent::TimerFired { node: node.id, local });
         self.step_node(at, Input::Timer, observer);

@@ -214,6 +214,7 @@ impl<P: Process> World<P> {
                 self.schedule_disk(at);
             }
         }
+
         // Late answers do no harm, so the links to clients stay as they are.
         let next = self.trace.events() + 1;
         for links in
@@ -450,11 +451,13 @@ impl<P: Process> World<P> {
         if !fate.arrives() {
             return true;
         }
+
         let node = at % self.nodes.len();
         if let Some(copy_due_ns) = copy_due_ns {
             let call = Call { client, handle, node, sent, copy: true, body: request.clone() };
             self.queue.push(copy_due_ns, tie, What::Request(self.requests.insert(call)));
         }
+
         let call = Call { client, handle, node, sent, copy: false, body: request };
         self.queue.push(due_ns, tie, What::Request(self.requests.insert(call)));
         true

@@ -73,20 +73,24 @@ impl<P: Process> World<P> {
         let Some(receiver) = self.position(to) else {
             return self.send_to_nobody(from_id, to, &message, observer);
         };
+
         let link = &mut self.links[from * self.nodes.len() + receiver];
         if link.has_faults() {
             return self.send_with_faults(from, receiver, message, observer);
         }
+
         let passage = link.send(self.now_ns, message.lane());
         if !passage.fate.is_plain() {
             self.count(&passage.fate);
         }
+
         let Passage { fate, due_ns, tie, copy_due_ns } = passage;
         let event = WorldEvent::Sent { from: from_id, to, message: &message, fate, due_ns };
         let sent = self.trace.emit(self.now_ns, observer, event);
         if !fate.arrives() {
             return;
         }
+
         if let Some(copy_due_ns) = copy_due_ns {
             self.send_copy(from, receiver, sent, &message, copy_due_ns, tie);
         }

@@ -224,12 +224,14 @@ fn encode_loss<S: Sink>(sink: &mut S, loss: &PowerLoss) {
             .into_iter()
             .for_each(|word| sink.u64(word));
     }
+
     sink.u64(loss.changes.len() as u64);
     for (stamp, kept) in &loss.changes {
         [u64::from(stamp.boot), stamp.ordinal, u64::from(*kept)]
             .into_iter()
             .for_each(|word| sink.u64(word));
     }
+
     if loss.spared > 0 || loss.broken > 0 {
         [loss.spared, loss.broken].into_iter().for_each(|word| sink.u64(word));
     }
@@ -263,11 +265,13 @@ fn encode_disk_weather<S: Sink>(sink: &mut S, weather: &DiskWeather) {
         slow_max_ns,
         stalled,
     } = weather;
+
     let words = [write_min_ns, write_max_ns, read_min_ns, read_max_ns, fsync_min_ns, fsync_max_ns];
     words.into_iter().for_each(|word| sink.u64(*word));
     if *stalled {
         sink.u64(1);
     }
+
     if *slow_ppm > 0 {
         [u64::from(*slow_ppm), *slow_min_ns, *slow_max_ns]
             .into_iter()

@@ -83,6 +83,7 @@ impl<P: Process> World<P> {
         let (Passage { fate, due_ns, tie, copy_due_ns }, is_garbled) =
             link.send_with_faults(self.now_ns, seen);
         self.count(&fate);
+
         let event = WorldEvent::Sent {
             from: self.nodes[from].id,
             to: self.nodes[to].id,
@@ -90,6 +91,7 @@ impl<P: Process> World<P> {
             fate,
             due_ns,
         };
+
         let sent = self.trace.emit_slowly(self.now_ns, observer, event);
         if is_garbled {
             let slot = self.garbled.insert(Garbled { from, to, sent });
@@ -98,6 +100,7 @@ impl<P: Process> World<P> {
         if !fate.arrives() {
             return;
         }
+
         if let Some(copy_due_ns) = copy_due_ns {
             self.send_copy(from, to, sent, &message, copy_due_ns, tie);
         }

@@ -101,6 +101,7 @@ impl<P: Process> World<P> {
             ids.iter().enumerate().all(|(at, id)| !ids[..at].contains(id)),
             "node ids must differ: {ids:?}"
         );
+
         let disk_key = entropy.key(Owner::Disk, 0);
         let device =
             |id: NodeId| Device::new(mix(disk_key, id.0, 0, 0, Field::Node as u64), settings.disks);
@@ -164,6 +165,7 @@ impl<P: Process> World<P> {
                     None => false,
                 },
             };
+
             // Stale events do nothing: a timer that was moved, or a completion from a boot that has
             // ended.
             if happened {

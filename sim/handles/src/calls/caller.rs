@@ -54,11 +54,13 @@ impl system::Caller<Handles> for Caller {
             && plan.faults.iter().any(|fault| matches!(fault.what, What::Upgrade { .. }));
         let script = self.script.get_or_insert_with(|| Rc::new(RefCell::new(service.script())));
         let (work, text) = script.borrow_mut().work(turn, operation, 2 - u32::from(is_old));
+
         // A client stays on its side, so that one side cannot meet the demands for the other.
         let is_outside = match work {
             Work::Own { is_outside } => is_outside,
             _ => (plan.seed ^ client.id).is_multiple_of(2),
         };
+
         // A user's code stays at one member for a while. Otherwise all clients would soon wait at
         // the one that is paused.
         if matches!(work, Work::Own { .. }) && !is_healed {
@@ -66,12 +68,14 @@ impl system::Caller<Handles> for Caller {
                 plan.seed.wrapping_add(client.id).wrapping_add(context.now_ns / (1_700 * MS)),
             );
         }
+
         let wait_ns = match (is_healed, service.is_built_in()) {
             (true, _) => plan.engine.election_timeout.high.0.saturating_mul(7).max(2_000 * MS),
             (false, true) => client.timeout.0,
             (false, false) => client.timeout.0.saturating_mul(client.retries.saturating_add(1)),
         };
         self.is_waiting = is_outside && service.is_built_in();
+
         let (is_query, outside) =
             (matches!(work, Work::Query(_)), is_outside.then(|| outside(plan)));
         let (input, index, cluster) = ((text.clone(), is_query), self.index, self.cluster);
@@ -86,6 +90,7 @@ impl system::Caller<Handles> for Caller {
             cluster,
             is_healed,
         };
+
         let request = Request::Call(Call(Arc::new(planned)));
         Begin::Ask(Asked {
             key: operation.key,
@@ -110,6 +115,7 @@ impl system::Caller<Handles> for Caller {
         else {
             return Next::Nothing;
         };
+
         match reply {
             Reply::Done { answer, text, index } => {
                 if let Some(script) = &self.script {

@@ -173,6 +173,7 @@ impl Swarm {
             }
             _ => &[Verb::Get],
         };
+
         let mut command = Command::new(unique << 8 | sampler.below(256), sampler.pick(verbs));
         match command.verb {
             Verb::Get => "k1".clone_into(&mut command.key),

@@ -54,6 +54,7 @@ impl Callee {
             who =
                 sampler.pick(&Vec::from_iter(members.iter().map(|member| member.id).chain([who])));
         }
+
         let has_readings = method.row().promise == Promise::Fresh && !method.is_of_handle();
         let fenced = self.member().filter(|_| method == Method::AsLeaderOf);
         let term = fenced.map(|member| {
@@ -146,6 +147,7 @@ impl Callee {
             Via::Member(member) => member.client()?,
             Via::Outside(client) => client,
         };
+
         on_client(
             limit
                 .map_or_else(|| client.clone(), |limit| client.within(limit))

@@ -200,6 +200,7 @@ mod tests {
         let mut known = BTreeSet::from_iter(
             drawn.chain(EXCUSED.iter().map(|(name, _)| *name)).map(str::to_owned),
         );
+
         for (owner, names, folder) in ELSEWHERE {
             let code = sources(&root.join("sim/handles/src").join(folder));
             for name in names.split(' ') {
@@ -210,6 +211,7 @@ mod tests {
                 known.insert(format!("{owner}::{name}"));
             }
         }
+
         let public = public_calls(&sources(&root.join("raft/src/server")));
         let odd = Vec::from_iter(public.symmetric_difference(&known));
         assert!(

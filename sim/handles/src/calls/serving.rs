@@ -55,6 +55,7 @@ pub async fn answer(local: Rc<process::Local>, Call(planned): Call) -> Reply {
         local.env.sleep(Scale::of(&local.config.plan).ns(PAUSE_NS)).await;
         return Reply::Absent;
     };
+
     let (Work::Command(bytes) | Work::Query(bytes)) = &planned.work else {
         let result = service.own(&planned.text, callee.via.clone(), callee.cluster()).await;
         return result.map_or(Reply::Unknown, |text| Reply::Done {
@@ -63,6 +64,7 @@ pub async fn answer(local: Rc<process::Local>, Call(planned): Call) -> Reply {
             index: planned.index,
         });
     };
+
     let call = invocation(&callee, &planned, sampler);
     let end = callee
         .make(Invocation {
@@ -72,6 +74,7 @@ pub async fn answer(local: Rc<process::Local>, Call(planned): Call) -> Reply {
             ..call
         })
         .await;
+
     let index = end.found().and_then(|found| found.index).unwrap_or(planned.index);
     // The moment after an answer is the hardest one for a call that must reflect it.
     if service.is_built_in() && sampler.one_in(callee.swarm.rarity) {
@@ -79,12 +82,14 @@ pub async fn answer(local: Rc<process::Local>, Call(planned): Call) -> Reply {
             !planned.is_healed || promise != Promise::HandOver
         });
     }
+
     if let Some(Success { answer: Some(answer), text, .. }) = end.found() {
         return Reply::Done { answer: answer.clone(), text: text.clone(), index };
     }
     if end.took_ns < call.timeout.drop_ns.unwrap_or(call.timeout.in_ns()) {
         local.env.sleep(callee.scale.ns(PAUSE_NS)).await;
     }
+
     match end.failure() {
         Some(Failure::Refused(Refused::Unreadable)) => Reply::Unreadable,
         _ if end.had_no_effect() => Reply::Failed,
@@ -108,12 +113,14 @@ fn invocation(callee: &Callee, planned: &Planned, sampler: &mut Sampler) -> Invo
             ..call
         };
     }
+
     let method =
         sampler.method(callee.member().is_some(), &|promise| match (is_query, planned.is_healed) {
             (false, _) => promise == Promise::Command,
             (true, false) => promise.is_read(),
             (true, true) => promise == Promise::Fresh,
         });
+
     // A planned operation must be able to succeed at any member.
     let method = if method.is_fenced() { Method::Apply } else { method };
     let call = callee.invocation(method, planned.index, sampler);
@@ -145,6 +152,7 @@ async fn callee(
         Some((_, known)) => (known.is_standard && is_wanted(known)).then(|| Arc::clone(known)),
         None => None,
     };
+
     if is_kept.is_some() {
         return is_kept;
     }

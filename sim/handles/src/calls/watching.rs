@@ -31,6 +31,7 @@ pub async fn in_background(local: Rc<Local>) {
         // It has halted in the last step of its start, so an observer would come too late.
         return;
     }
+
     let (env, sampler) = (&local.env, &mut Sampler(local.env.entropy()));
     let callee = Arc::new(Callee::new(&local, Via::Member(member.clone()), member.status()));
     let mut streams = Streams::of(&member, sampler);
@@ -72,6 +73,7 @@ pub async fn in_background(local: Rc<Local>) {
             env.spawn(async move { drop(callee.make(call).await) });
         }
     };
+
     if let Err(what) = streams
         .drain()
         .and_then(|()| streams.ended(&why))
@@ -167,6 +169,7 @@ impl Streams {
                 _ => {}
             }
         }
+
         self.last = events.last().cloned().or(self.last.take());
         let excess = events.len().saturating_sub(self.capacity);
         if self.has_overflowed {
@@ -178,6 +181,7 @@ impl Streams {
             events.push(Event::Overflowed);
             self.has_overflowed = true;
         }
+
         demand(
             take(&mut self.small) == events,
             "the queue of an observer breaks its rule for an overflow",

@@ -107,6 +107,7 @@ impl fmt::Display for Packet {
             Incoming::Ping => "ping".to_owned(),
             _ => "an unknown message".to_owned(),
         }));
+
         match self.kind {
             Kind::Connect => parts.push(format!("connect to {}", self.to.connection.address)),
             Kind::Data if parts.is_empty() => {

@@ -177,6 +177,7 @@ impl Listener {
         if !is_local(&address) && host.directory.machine_at(&address) != Some(host.me) {
             return Err(ErrorKind::AddrNotAvailable.into());
         }
+
         let (ports, (ip, port)) = (&mut *lock(&host.ports), split(&address));
         let is_free = |number: &String| ports.iter().all(|port| port.number != *number);
         let port = match port {

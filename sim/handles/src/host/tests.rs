@@ -80,6 +80,7 @@ impl Pair {
                 .0;
             return;
         }
+
         let bits = self.machines[0].host.draw(Draw::Entropy);
         let packet = self.packets.swap_remove(position(bits, self.packets.len()));
         self.packets.extend((bits % 4 == 1).then(|| packet.clone()));

@@ -67,6 +67,7 @@ pub(crate) async fn answer(local: Rc<Local>, Order { call, key }: Order) -> Repl
             }
         };
     }
+
     let work = async {
         if let Some(member) = local.member() {
             let member = member.within(timeout.limit());
@@ -80,6 +81,7 @@ pub(crate) async fn answer(local: Rc<Local>, Order { call, key }: Order) -> Repl
         }
         timeout.timed(&local.env, &call, async { change!(client) }).await
     };
+
     let result = match (&call, local.member()) {
         (Call::Shutdown, Some(member)) => {
             // Another part of a service may shut its clone down at the same time.

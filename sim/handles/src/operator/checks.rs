@@ -126,6 +126,7 @@ impl Operator {
                 .mount()
                 .with(|stored| stored.snapshots.iter().any(|(known, _)| *known == last))
         };
+
         if state.launch.snapshot_store && cx.with_disk(NodeId(machine), is_stored) == Some(false) {
             fail(
                 cx,
@@ -144,12 +145,14 @@ impl Operator {
         if std::mem::take(&mut self.machine_mut(machine).folder.is_elsewhere) {
             return self.restart(cx, machine);
         }
+
         let is_upgraded =
             self.site.wanted().iter().all(|machine| self.machine(*machine).launch.version == NEW);
         cx.judge
             .sight
             .marks
             .hit_if(is_upgraded && self.site.settings.begins_old, Mark::UpgradeCompleted);
+
         let (state, id) = (self.machine(machine), id_of(cx, machine).unwrap_or_default());
         let place = cx.judge.operator.members().map_or(Place::Off, |members| place_in(members, id));
         match state.folder.kind {
@@ -220,6 +223,7 @@ impl Operator {
             self.changes.voters_max.max(after.members().len() - after.learners().len());
         let (voters, shrinks) =
             (before.voters().len(), after.voters().len() < before.voters().len());
+
         // The leader that has asked for a removal may have been deposed since.
         let has_surplus =
             self.machines.iter().any(|it| it.launch.voters.is_some_and(|wanted| wanted < voters));
@@ -299,6 +303,7 @@ impl Operator {
                 && self.machine(*other).recovered_ns.is_some()
         };
         let Some(impostor) = self.site.all().find(runs_as_impostor) else { return };
+
         let is_member = cx
             .judge
             .roster
@@ -306,6 +311,7 @@ impl Operator {
             .members
             .as_ref()
             .is_some_and(|members| members.contains(member));
+
         let is_settled = self.machine(machine).started_ns.is_none_or(|at_ns| {
             Some(at_ns) >= self.machine(impostor).started_ns || at_ns + SECOND_NS < cx.now_ns()
         });
@@ -376,6 +382,7 @@ impl Operator {
             else {
                 continue;
             };
+
             let is_elsewhere = |what: &What, nodes: &[u64]| {
                 what.family() == Family::Network || !nodes.contains(&machine)
             };
@@ -392,6 +399,7 @@ impl Operator {
                     }
                     _ => continue,
                 };
+
             let within_ns =
                 Scale::of(cx.plan).ns(within_ns) + 2 * cx.plan.engine.election_timeout.high.0;
             let is_overdue = cx.now_ns() - since_ns.max(recovered_ns) > within_ns;

@@ -175,6 +175,7 @@ impl Operator {
             let (state, is_leaving) =
                 (self.machine(machine), self.site.slot(machine).place == Place::Leaving);
             let Folder { kind, removed_ns, refusals, .. } = state.folder;
+
             // A refusal must also hold at the next start.
             let is_useless = refusals
                 > u64::from(kind == Kind::Impostor || machine.is_multiple_of(2) && !is_leaving);
@@ -222,6 +223,7 @@ impl Operator {
         else {
             return;
         };
+
         for machine in self.site.wanted() {
             if cx.judge.roster.seat(machine).members.as_ref() == cx.judge.operator.members()
                 && !is_damaged(cx, machine)
@@ -263,6 +265,7 @@ impl Operator {
         {
             return self.empty(cx, machine);
         }
+
         for (fault, slip, copy) in
             std::mem::take(&mut self.machine_mut(machine).other_folders.waiting)
         {
@@ -385,6 +388,7 @@ impl Operator {
         if cx.excuses(Excuse::UndetectableMistake, !is_noticed) {
             return false;
         }
+
         for &machine in machines {
             let own_id = (self.draws.below(2) == 0)
                 .then(|| ClusterId(self.draws.between(1_000, 999_999)))

@@ -81,6 +81,7 @@ impl Operator {
             Stage::Recovering(recovery) => self.recover(cx, recovery),
             stage => self.stage = stage,
         }
+
         if !self.site.is_upgraded && self.old_machine().is_none() {
             self.site.is_upgraded = true;
         }
@@ -88,6 +89,7 @@ impl Operator {
             return;
         }
         let Some(job) = self.waiting.pop_front() else { return };
+
         let (fault, key) = (job.fault, cx.plan.faults[job.fault as usize].key());
         self.draws = Entropy::new(cx.plan.seed)
             .stream(Owner::Operator, key.wrapping_add(job.machines.len() as u64));
@@ -155,6 +157,7 @@ impl Operator {
         if !matches!(what, What::Move { .. }) {
             return self.is_whole(cx) || self.site.settings.hasty && self.dares(cx, what);
         }
+
         let is_ready = |it: u64| match self.machine(it).folder.kind {
             Kind::Joined => {
                 self.is_fit(cx, it)
@@ -163,6 +166,7 @@ impl Operator {
             }
             kind => kind == Kind::Joining && self.machine(it).other_folders.is_idle(),
         };
+
         matches!(self.stage, Stage::Idle)
             && !self.changes.is_calling()
             && self.site.with(|slot| slot.place != Place::Off).into_iter().all(is_ready)
@@ -207,6 +211,7 @@ impl Operator {
             }),
             _ => {}
         }
+
         job.machines.retain(|machine| cx.judge.roster.seat(*machine).serves);
         let Some(&first) = job.machines.first() else { return false };
         match *what {
@@ -221,6 +226,7 @@ impl Operator {
             }
             _ => {}
         }
+
         if self.begin_surge(cx, first, what) {
             return true;
         }
@@ -294,6 +300,7 @@ impl Operator {
                     .rfind(|host| self.site.all().all(|it| self.site.slot(it).host != *host)),
             );
         }
+
         for (at, machine) in machines.iter().enumerate() {
             let old = hosts.get(at).copied().filter(|_| reuse);
             self.site.hosts += u64::from(old.is_none());

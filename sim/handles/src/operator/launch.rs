@@ -60,6 +60,7 @@ impl Launch {
         if self.at_new_address {
             builder = builder.at_new_address(true);
         }
+
         if self.keep_running {
             builder = builder.keep_running_when_removed();
         }

@@ -81,6 +81,7 @@ impl Operator {
         else {
             return Some("the members are not settled".to_owned());
         };
+
         for machine in self.site.with(|slot| slot.place != Place::Off) {
             let (place, state) = (self.site.slot(machine).place, self.machine(machine));
             let what = match id_of(cx, machine).filter(|_| state.folder.kind == Kind::Joined) {
@@ -97,6 +98,7 @@ impl Operator {
             };
             return Some(format!("node {machine} {what}"));
         }
+
         let (found, wanted) = (
             members.members().iter().filter(|id| !orphans.contains(id)).count(),
             self.site.wanted().len(),
@@ -104,6 +106,7 @@ impl Operator {
         if found != wanted {
             return Some(format!("the cluster has {found} members for {wanted} machines"));
         }
+
         let is_changing = cx
             .judge
             .roster
@@ -122,12 +125,14 @@ impl Operator {
         {
             self.changes.open = None;
         }
+
         let is_free = matches!(self.stage, Stage::Idle) && !self.changes.is_calling();
         let Some(members) =
             cx.judge.operator.members().filter(|members| is_free && !members.is_joint())
         else {
             return;
         };
+
         let (mut placed, mut awaited) = (Vec::new(), 0);
         for machine in self.site.wanted() {
             let (Slot { place, is_manual, .. }, kind) =
@@ -143,10 +148,12 @@ impl Operator {
                 _ => awaited += 1,
             }
         }
+
         // Votes are given before any is taken. A member without a folder may leave at any time.
         placed.retain(|(id, place, _)| {
             awaited == 0 || *place == Place::Voter || !members.contains(*id)
         });
+
         let next =
             placed.iter().find(|(_, place, _)| *place == Place::Voter).or(placed.first()).cloned();
         let is_last = awaited == 0 && placed.len() <= 1;
@@ -161,6 +168,7 @@ impl Operator {
         if next.is_none() && old.is_none() {
             return;
         }
+
         let goal = Vec::from_iter(
             next.iter().map(|(id, place, _)| (*id, *place)).chain(old.map(|id| (id, Place::Off))),
         );
@@ -183,6 +191,7 @@ impl Operator {
             (Some((.., address)), None) => Call::AddLearner(address),
             (None, old) => Call::Remove(old.expect("one of the two is there")),
         };
+
         let drawn =
             self.changes.asked.take().unwrap_or_else(|| self.draws.between(1, cx.plan.nodes + 1));
         let can_call =
@@ -213,11 +222,13 @@ impl Operator {
         else {
             return;
         };
+
         let is_reached = cx
             .judge
             .operator
             .members()
             .is_some_and(|now| goal.iter().all(|(id, place)| place_in(now, *id) == *place));
+
         // A leader may have removed the same member as a surplus voter.
         let may_be_surplus = self.site.settings.counts_voters
             && may_have_been_silent(cx)

@@ -280,6 +280,7 @@ impl Operator {
             self.site.correct();
             self.site.all().for_each(|machine| self.restart(cx, machine));
         }
+
         self.tend_folders(cx);
         self.end_surges(cx);
         self.remove_orphans(cx);

@@ -89,6 +89,7 @@ impl Operator {
         let causes_lag = |what: &What, _: &[u64]| {
             matches!(what, What::StallDisk(_) | What::Defect { kind: Defect::Hangs, .. })
         };
+
         for (kind, named_s, ended_s) in TIMES {
             let (cause, now_ns) = (self.cause(cx, machine, kind), cx.now_ns());
             let chart = cx.judge.health.chart(machine);
@@ -104,6 +105,7 @@ impl Operator {
                     format!("the status of node {machine} names a problem without a cause: {text}"),
                 );
             }
+
             let is_certain =
                 cause.is_there || cause.is_gone && named.is_some() && self.is_whole(cx);
             let certain = &mut cx.judge.health.charts[position(machine)].certain[kind as usize];
@@ -113,6 +115,7 @@ impl Operator {
                     .unwrap_or((cause.is_there, now_ns))
             });
             let Some((is_there, since_ns)) = *certain else { continue };
+
             let (limit, name) = (
                 Nanos(Scale::of(cx.plan).ns(SECOND_NS * if is_there { named_s } else { ended_s })),
                 kind.name(),
@@ -124,11 +127,13 @@ impl Operator {
                 }
                 _ => calm_ns(cx),
             };
+
             let is_overdue = now_ns - since_ns.max(started_ns) > limit.0 + LOOK_NS;
             if !is_overdue || calm_ns <= limit.0 + LOOK_NS {
                 cx.excuses(Excuse::RecentFault, is_overdue && is_there != named.is_some());
                 continue;
             }
+
             match (is_there, named) {
                 (true, Some(_)) => cx.judge.sight.marks.hit(Mark::ProblemNamed),
                 (true, None) => fail(
@@ -155,6 +160,7 @@ impl Operator {
                 .diverged_ns
                 .is_some_and(|at_ns| at_ns + span_ns < cx.now_ns())
         };
+
         let flawed =
             cx.faults().struck.iter().filter(|struck| is_flaw(&cx.plan.faults[struck.fault].what));
         let is_outvoted = wanted.len() > 2
@@ -166,6 +172,7 @@ impl Operator {
         let state = || {
             end.found().and_then(|found| store::in_backup(&found.backup, LogIndex(found.index?)))
         };
+
         if is_outvoted
             && can_ask
             && self.is_whole(cx)

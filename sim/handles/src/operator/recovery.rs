@@ -66,10 +66,12 @@ impl Operator {
         {
             return false;
         }
+
         for machine in self.site.wanted().into_iter().filter(|machine| *machine != survivor) {
             self.give_new_folder(cx, machine);
             self.machine_mut(machine).held_until_ns = Some(u64::MAX);
         }
+
         let until_ns = cx.now_ns() + self.draws.between(0, SECOND_NS);
         self.stage = Stage::Recovering(Recovery::Lost { until_ns, survivor });
         true
@@ -102,6 +104,7 @@ impl Operator {
                 cx.now_ns() >= until_ns
             }
         };
+
         self.stage = Stage::Recovering(recovery);
         if is_over {
             self.finish_recovery(cx);
@@ -116,6 +119,7 @@ impl Operator {
                 || !are_copies && cx.judge.roster.seat(*machine).serves
         }));
         let [one, other, ..] = running[..] else { return span_ns >= HANDSHAKE_NS };
+
         let together_ns = cx.now_ns()
             - self.machine(one).started_ns.max(self.machine(other).started_ns).unwrap_or(0);
         // An old member yields only to a cluster that serves at its start. Otherwise its status
@@ -196,6 +200,7 @@ impl Operator {
         if targets.len() == 1 {
             return self.finish_recovery(cx);
         }
+
         let (_, first) = self.restored(cx, backup);
         for machine in self.site.wanted() {
             let mut start_ns = since_ns + self.draws.below(2) * self.draws.below(HANDSHAKE_NS / 8);
@@ -256,6 +261,7 @@ impl Operator {
             });
             written.map(|(identity, _)| revive_record(old, identity, new))
         };
+
         if written != Ok(Ok(true)) {
             let why = written.err().map_or_else(
                 || "it gets no record of a member".to_owned(),

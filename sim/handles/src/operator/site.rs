@@ -114,6 +114,7 @@ impl Site {
             directory,
             published: Vec::new(),
         };
+
         for machine in 1..=members {
             site.install(
                 machine,
@@ -122,6 +123,7 @@ impl Site {
                 draws,
             );
         }
+
         if settings.join == Join::Balancer && draws.below(2) == 0 {
             site.directory.exclude(crate::outside(plan));
         }
@@ -213,6 +215,7 @@ impl Site {
         if present == self.published {
             return;
         }
+
         for (host, number, ..) in std::mem::replace(&mut self.published, present) {
             [ip(host), name(number)].iter().for_each(|address| self.directory.unbind(address));
         }
@@ -225,6 +228,7 @@ impl Site {
             all.extend(is_named.then(|| ip(host)));
             shared.extend((is_named && is_listed).then(|| ip(host)));
         }
+
         self.directory.name(
             ENTRANCE,
             if self.settings.join == Join::Balancer { vec![BALANCER.to_owned()] } else { all },
@@ -246,6 +250,7 @@ impl Site {
         let has_uneven_lists =
             self.is_wrong && matches!(settings.join, Join::List | Join::Names) && count >= 3;
         listed.retain(|other| !has_uneven_lists || !slot.is_listed || other.abs_diff(machine) <= 1);
+
         let mut join = match settings.join {
             Join::Name => vec![SHARED_NAME.to_owned()],
             Join::Balancer => vec![BALANCER.to_owned()],
@@ -255,6 +260,7 @@ impl Site {
             join.reverse();
             join.extend(listed.iter().map(|other| ip(self.slot(*other).host)));
         }
+
         let finds_itself = slot.is_listed
             && count > 1
             && !self.is_wrong
@@ -347,6 +353,7 @@ impl Operator {
         if self.cluster.is_none() && self.generation == 0 {
             return Some((!is_first).then_some(1));
         }
+
         // A node without a list relies on a call from its former cluster.
         let calm_ns =
             calm_despite(cx, &|what, _| matches!(what, What::WipeDisk(_) | What::Renew(_)));
@@ -361,6 +368,7 @@ impl Operator {
         if is_first && is_called && self.machine(machine).folder.kind == Kind::Empty {
             return Some(None);
         }
+
         let is_seed =
             |other: &u64| *other != machine && self.machine(*other).folder.kind == Kind::Joined;
         self.site.voters().into_iter().find(is_seed).map(Some)

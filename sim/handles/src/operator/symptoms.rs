@@ -166,12 +166,14 @@ impl HandleHooks {
         if !machines.is_empty() {
             cx.tried(fault, defect.is_some());
         }
+
         let defects = &mut cx.judge.health.defects;
         defects.retain(|(of, _)| *of != fault);
         defects.extend(
             machines.iter().filter_map(|machine| Some((fault, (NodeId(*machine), defect?)))),
         );
         self.directory.set_defects(defects.iter().map(|(_, defect)| *defect).collect());
+
         let mut draws = Entropy::new(cx.plan.seed ^ cx.now_ns()).stream(Owner::Operator, 2);
         for node in cx.node_ids().filter(|_| service.has_files()) {
             let mut volume = cx.with_disk(node, |disk| disk.annex.volume()).unwrap_or_default();

@@ -201,6 +201,7 @@ impl Operator {
                 .max(cx.judge.health.chart(machine).snapshot_ns);
             changed_ns.is_none_or(|at_ns| at_ns + span_ns < cx.now_ns())
         };
+
         let has_flaw =
             cx.faults().struck.iter().any(|struck| is_flaw(&cx.plan.faults[struck.fault].what));
         let is_upgrading =

@@ -141,6 +141,7 @@ impl State {
         if command.odd != Odd::Plain {
             self.odd = command.odd.clone();
         }
+
         let mut answer = self.answer(&command);
         let Command { id, verb, key, old, new, .. } = command;
         match verb {

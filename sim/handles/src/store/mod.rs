@@ -232,10 +232,12 @@ impl Script for Seen {
                 Input::Cas { key, expected, value } => (Verb::Cas, key, expected, value),
                 Input::Delete { key } => (Verb::Delete, key, None, Bytes::new()),
             };
+
         let id = (turn.client.id + 1) << 40
             | (turn.number as u64) << 8
             | Sampler::of(turn, operation).bits() & 255;
         let text = |bytes: Bytes| String::from_utf8_lossy(&bytes).into_owned();
+
         // The other half comes from old programs, so that writes continue while a member does not
         // tell its version.
         let version = if verb == Verb::Put && id.is_multiple_of(2) { version } else { 1 };

@@ -106,6 +106,7 @@ impl LogJudge<Spec> for Bare {
                 )),
                 _ => Ok(()),
             };
+
             copy.step(entry, &self.trial.encode(command, false).0).and_then(confirm).map_err(
                 |(property, what)| {
                     let (client, place) = (operation.client, if *is_read { "after" } else { "at" });

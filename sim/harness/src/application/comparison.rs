@@ -64,6 +64,7 @@ impl Comparison {
                 at.index
             ))
         });
+
         if known.iter().all(|old| old.is_old != new.is_old) {
             known.push(new);
         }

@@ -38,10 +38,12 @@ pub(super) fn choose(plan: &mut Plan, scenario: &Scenario, app: &App) {
         leave_time_to_bootstrap(plan);
         add(plan, DEPLOY, 0, What::deploy());
     }
+
     // That client does not tell the session of a command, so a command without an answer could not
     // be found in the log.
     plan.engine.cluster_clients = false;
     plan.engine.database = app.new.code.has_files() && !has_handles(plan);
+
     let has_upgrade = scenario.faults.iter().any(|fault| matches!(fault.what, What::Upgrade(_)));
     if app.old.is_some() && !has_upgrade && !is_script && plan.seed.is_multiple_of(2) {
         let (stream, tenth) = (
@@ -64,6 +66,7 @@ fn leave_time_to_bootstrap(plan: &mut Plan) {
         .saturating_sub(times.fold(plan.safety.0 / 2, u64::min))
         .min(SAFETY_MAX.0.saturating_sub(plan.safety.0));
     plan.safety.0 += delay_ns;
+
     for Fault { when, ends, .. } in &mut plan.faults {
         // A trigger that counts from the beginning may wait for the first election.
         match when {

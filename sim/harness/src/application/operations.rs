@@ -70,6 +70,7 @@ impl Operations {
             }
             all.push((name, are_queries));
         }
+
         for name in &commands.values().clients {
             if all.iter().any(|(known, _)| known == name) {
                 return Err(format!(
@@ -78,11 +79,13 @@ impl Operations {
             }
             all.push((name.clone(), false));
         }
+
         if all.iter().all(|(_, is_query)| *is_query) {
             return Err(
                 "found no operation that changes the state, expected at least one".to_owned()
             );
         }
+
         Ok(Self {
             all,
             undrawn: draw.samples.missing(),
@@ -136,6 +139,7 @@ impl Operations {
                 ))
             });
         }
+
         let entropy = Entropy::new(plan.seed);
         let of_seed = &mut Draw::new(entropy.stream(Owner::Client, STREAMS - 1), 0);
         let spreads = [
@@ -146,11 +150,13 @@ impl Operations {
             Spread::Extreme,
             Spread::Extreme,
         ];
+
         let spread =
             if commands.values().are_small { Spread::Small } else { of_seed.pick(&spreads) };
         let weighted = Vec::from_iter(
             self.all.iter().zip(self.weights(given, of_seed)).filter(|(_, weight)| *weight > 0),
         );
+
         // Answers may only repeat what commands have sent. If each command reused one, a field
         // would keep its first value.
         let often_keeps_drawn_values = of_seed.below(4) == 0;
@@ -166,6 +172,7 @@ impl Operations {
             });
             hit.map(|((name, _), _)| name.as_str()).expect("the weights add up")
         };
+
         for client in &mut plan.clients {
             let draw = &mut self
                 .draw(Draw::new(entropy.stream(Owner::Client, STREAMS + client.id), client.id));
@@ -177,6 +184,7 @@ impl Operations {
                         text = format!("@{name} {}", draw.between(0, CLIENT_SEED_MAX));
                         break;
                     }
+
                     let drawn = || commands.draw(name, draw).unwrap_or_else(|why| panic!("{why}"));
                     let command = guard.call("while a command is drawn", drawn);
                     let reuses = choices < CHOICES_MAX && !commands.is_given(name);
@@ -187,6 +195,7 @@ impl Operations {
                     let (choice, producer) =
                         if keeps_drawn_values { Default::default() } else { (choice, producer) };
                     text += &choice;
+
                     // A command that needs an answer brings its producer back into a seed, but not
                     // into a scenario.
                     let Some(producer) = producer.filter(|name| {
@@ -229,6 +238,7 @@ pub(crate) fn split(
             ScenarioExtras::default(),
         ));
     }
+
     let (tokens, mut extras, mut taken) = (text.tokens(), ScenarioExtras::default(), Vec::new());
     let refuse = |at: usize, expected: String| {
         let token = tokens.get(at).or(tokens.last()).copied().expect("the field was found");
@@ -240,6 +250,7 @@ pub(crate) fn split(
             expected,
         )
     };
+
     if let Some((field, operations)) = text.field("operations").zip(operations) {
         let (open, names) = (field.start + 2, || operations.names());
         let example = format!("weights such as ({}: 3)", names().next().unwrap_or_default());
@@ -273,6 +284,7 @@ pub(crate) fn split(
         }
         taken.push(text.with_comma(field));
     }
+
     if let Some(field) =
         text.field("sometimes").filter(|field| text.punct(field.start + 2) == Some('['))
     {

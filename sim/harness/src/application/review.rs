@@ -69,17 +69,20 @@ impl<'a> Review<'a> {
         {
             return;
         }
+
         let wrong = ran
             .cause
             .is_none()
             .then(|| self.wrong_query().or_else(|| self.lossy_snapshot()))
             .flatten();
+
         // The replay of a record is a run that is made twice.
         let copies = match (ran.cause.is_some() || wrong.is_some(), how.twice) {
             (true, _) => COPIES_MAX,
             (false, true) => (CALLS_MAX / self.log.len()).clamp(2, COPIES_MAX),
             (false, false) => return,
         };
+
         if let Some(caught) = self.nondeterminism(copies, &self.log).or(wrong) {
             (ran.judged.failure, ran.cause) = of_violation(&Expect::Pass, &caught).unzip();
         }
@@ -189,6 +192,7 @@ impl<'a> Review<'a> {
             if asked.is_err() || applied.is_err() || copy.text(&asked) == NO_ANSWER {
                 continue;
             }
+
             let compared = operations.entry(step.operation()).or_default();
             // `apply` may first let something expire.
             let agrees = applied == asked || applied == copy.call(None, &step.bytes);
@@ -203,6 +207,7 @@ impl<'a> Review<'a> {
                     )
                 });
             }
+
             if let Some(details) = compared.wrong.as_ref().filter(|_| compared.varies) {
                 return Some(self.caught(
                     Property::Linearizability,

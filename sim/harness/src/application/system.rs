@@ -127,6 +127,7 @@ impl OwnSystem {
         if let Some(outcome) = ran.judged.outcome.as_mut().filter(|_| !nodes::has_handles(plan)) {
             outcome.inexpressible.insert(HANDLES, 1);
         }
+
         // Async code may be correct although it does not repeat. The failure that it has led to is
         // real.
         if self.has_async_code(plan)
@@ -139,6 +140,7 @@ impl OwnSystem {
             );
             (ran.judged.failure, ran.cause) = (Some(failure), Some(cause));
         }
+
         if ran.cause.as_ref().is_some_and(|cause| !cause.is_in_history()) {
             trial.keep_applied();
         }
@@ -154,6 +156,7 @@ impl OwnSystem {
             ));
             return self.judge_once(&Arc::new(bare), how);
         }
+
         trial.name(ran.judged.failure.as_mut(), ran.cause.as_mut());
         Review::of(&**trial.code(), &trial.guard).amend(&mut ran, how);
         if ran.cause.as_ref().is_some_and(may_be_difference) {
@@ -275,11 +278,13 @@ impl AnySystem for OwnSystem {
         else {
             return Ok((ran, account));
         };
+
         let Some(bare) = nodes::without_handles(&plan, app) else {
             failure.message =
                 format!("{}; `tend`, tasks and clients must {USE_THE_ENV}", failure.message);
             return Ok((ran, account));
         };
+
         // Such a `tend` is correct in production.
         self.note(&format!(
             "cannot be simulated or repeated, so some runs continue without it; {USE_THE_ENV}"

@@ -174,6 +174,7 @@ impl<'a> Copy<'a> {
         self.has_left_out |= self.trial.is_left_out(bytes, &command);
         // It stays set if the call panics.
         self.trial.is_beyond_model.store(self.has_left_out, Relaxed);
+
         let (answer, breach) =
             guard.call(IN_RULES, || self.judge.step(entry, bytes, &command, &mut guard.marks()));
         self.trial

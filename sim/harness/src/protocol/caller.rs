@@ -56,6 +56,7 @@ impl Caller<OwnProtocol> for Client {
         if protocol.rules.need_calls() {
             self.ended.get_or_insert_default();
         }
+
         if let Some(requests) = &protocol.requests {
             let (request, is_query) =
                 protocol.guard.call("while a request is read", || requests.request(id, planned));
@@ -71,6 +72,7 @@ impl Caller<OwnProtocol> for Client {
                 invoked_at_ns: context.now_ns,
             });
         }
+
         let input = kv::input(planned, self.seen.get(&planned.key).and_then(Option::as_ref));
         let request = Request { id, operation: operation(&input) };
         let is_query = request.operation.is_read();
@@ -107,6 +109,7 @@ impl Caller<OwnProtocol> for Client {
             (Reply::Own(answer), _) => Some(answer.clone()),
             _ => None,
         };
+
         let ids = || context.subject.claims.ids.draw(turn.plan.seed, turn.plan.nodes);
         self.answer = answer.map(|answer| (ids()[position(from.0)], answer));
         let output = match reply {
@@ -120,6 +123,7 @@ impl Caller<OwnProtocol> for Client {
             Reply::Order { .. } => return Next::Nothing,
             Reply::Redirect(leader) => return Next::Elsewhere(leader.map(NodeId)),
         };
+
         if let Some(seen) = kv::seen(&asked.input, &output) {
             self.seen.insert(asked.key, seen);
         }

@@ -33,6 +33,7 @@ pub(super) fn hold(protocol: &OwnProtocol, cx: &mut Context<'_, OwnProtocol>) ->
     let Some((name, why)) = first_broken(protocol, cx) else {
         return now_ns - *cx.judge.waiting.held_ns.get_or_insert(now_ns) >= STEADY * timeout_ns;
     };
+
     cx.judge.waiting.held_ns = None;
     let bound_ns = cx.plan.settle_election_timeouts.saturating_mul(timeout_ns);
     if now_ns - began_ns >= bound_ns {

@@ -93,6 +93,7 @@ pub(super) fn judge(
             returned_at: ns(call.ended),
         }
     };
+
     search(
         &Searched { model, guard },
         calls.into_iter().zip(reads).zip(0..).map(operation).collect(),

@@ -137,6 +137,7 @@ impl Host {
                 Wish::Report(report) => out.observe(report),
             }
         }
+
         if let Some(what) = self.journal.next_op() {
             self.last_op.seq += 1;
             out.push(Effect::Disk { op: self.last_op, what });

@@ -182,6 +182,7 @@ impl System for OwnProtocol {
             (self.claims.is_raft && crate::systems::raft::end_partial_faults(&mut plan))
                 .then_some("permanent"),
         );
+
         let (ids, plan) =
             (Arc::<[u64]>::from(self.claims.ids.draw(plan.seed, plan.nodes)), Arc::new(plan));
         let config = |me| Config {
@@ -195,6 +196,7 @@ impl System for OwnProtocol {
         if !self.claims.deduplicates {
             settings.client_links.duplicate_ppm = 0;
         }
+
         let judge = |protocol: &Self, plan: &Plan, watch| Judge {
             sight: Sight::new(plan, watch),
             raft: RaftJudge::new(plan.nodes),
@@ -203,6 +205,7 @@ impl System for OwnProtocol {
             renewal: None,
             guard: Arc::clone(&protocol.guard),
         };
+
         Ok(Setup {
             plan,
             hooks: self.clone(),
@@ -234,6 +237,7 @@ impl System for OwnProtocol {
                 ));
             }
         }
+
         match &self.rules.answers {
             Answers::KeyValue => {
                 search(&Kv, history.cloned().collect(), Options::default().search_max)
@@ -329,6 +333,7 @@ impl Hooks<Self> for OwnProtocol {
         if is_raft {
             demands::direct_clients(cx);
         }
+
         if is_raft && cx.now_ns() >= cx.healing().quiet_at_ns {
             // A membership change may have left the quorum to nodes that stay down.
             cx.quorum_or_end(self);
@@ -336,6 +341,7 @@ impl Hooks<Self> for OwnProtocol {
             cx.end_slow_operations();
             demands::retire_former_members(cx);
         }
+
         let bound_ns =
             cx.plan.settle_election_timeouts.saturating_mul(cx.plan.engine.election_timeout.high.0);
         let (unmet, missing) =
@@ -410,6 +416,7 @@ fn unserved(cx: &Context<'_, OwnProtocol>) -> Option<&'static str> {
             .map(|client| client.caller())
             .any(|client| is_late(if is_read { client.read_ns } else { client.wrote_ns }))
     };
+
     // A refusal is no answer, or a protocol that refuses everything would pass.
     let was_tried = |is_read| {
         let mut failed = cx
@@ -422,6 +429,7 @@ fn unserved(cx: &Context<'_, OwnProtocol>) -> Option<&'static str> {
                 && matches!(operation.input, Input::Get { .. }) == is_read
         })
     };
+
     [(false, "write"), (true, "read")]
         .into_iter()
         .find(|(is_read, _)| !is_served(*is_read) && was_tried(*is_read))
@@ -448,6 +456,7 @@ fn leave_out_conditions(plan: &mut Plan, cannot: &[Capability]) -> Vec<&'static 
             *ppm = 0;
         }
     }
+
     // A fault that asks for nothing else is counted when it would begin.
     for fault in plan
         .faults

@@ -70,6 +70,7 @@ fn install(protocol: OwnProtocol, has_requests: bool) -> Result<Box<dyn AnySyste
     if let Some(at) = (0..kinds.len()).find(|at| kinds[..*at].contains(&kinds[*at])) {
         return Err(format!("found {:?} twice in `KINDS`, expected each kind once", kinds[at]));
     }
+
     let events: &[_] =
         if is_raft { &Event::ALL } else { &[Event::Sync, Event::Recovered, Event::BecomeLeader] };
     Vocabulary { kinds, marks, events, has_programs: false }.install();

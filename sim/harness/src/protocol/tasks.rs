@@ -196,6 +196,7 @@ impl Executor {
             }
         };
         let Some(&number) = queues.ready.iter().nth(place) else { return false };
+
         queues.ready.remove(&number);
         drop(queues);
         let task = self.tasks.borrow_mut().remove(&number);
@@ -312,6 +313,7 @@ mod tests {
                 spawn(async move { seen.borrow_mut().push(number) });
             });
         }
+
         tasks.run(io);
         let began = seen.take();
         assert_eq!(
@@ -319,6 +321,7 @@ mod tests {
             Some(LocalTime(1_000_000_000)),
             "a dropped sleep sets no timer"
         );
+
         io.context.now = LocalTime(3_000_000_000);
         tasks.run(io);
         drop(tasks);

@@ -49,6 +49,7 @@ impl Plan {
                 .settle(scenario, |set, values| sampler.named(set).below(values));
             &settled
         };
+
         let nodes = sampler.setting("nodes", scenario.nodes);
         let engine = scenario.engine.draw(&sampler);
         Self {
@@ -91,6 +92,7 @@ impl Sampler {
                 _ => {}
             }
         }
+
         let (low, high) = (range.low.to_u64(), range.high.to_u64());
         // Whole microseconds are easier to read. They are used if both ends of the range are whole
         // microseconds.
@@ -321,6 +323,7 @@ impl Occurrences<'_> {
             }
             (None, None) => Ends::WithPhase,
         };
+
         let mut what = self.concrete();
         let ends = if what.is_instant() { Ends::WithPhase } else { ends };
         what.replace_targets(|who| {
@@ -329,6 +332,7 @@ impl Occurrences<'_> {
                 *inner = Target::Node(1 + (n - 1) % self.nodes);
             }
         });
+
         let happens =
             self.fault.chance_ppm.is_none_or(|chance_ppm| self.stream.chance_ppm(chance_ppm));
         if happens {

@@ -22,11 +22,13 @@ impl Plan {
             (Some(engine.segment_bytes), Some(engine.zero_ahead_bytes));
         (changes.piece_bytes, changes.disk_stall) =
             (Some(engine.piece_bytes), Some(engine.disk_stall));
+
         let priority = self.priorities.iter().min().zip(self.priorities.iter().max());
         let priority =
             priority.map_or_else(String::new, |(low, high)| format!("priority: ({low}, {high}), "));
         let _ = writeln!(out, "    engine: ({priority}{},", &line(&changes)[1..]);
         list(&mut out, "faults", &Vec::from_iter(self.faults.iter().cloned().map(fault)));
+
         let _ = writeln!(out, "    clients: [Kv(load: Script({}))],", clients_text(&self.clients));
         unless_default(&mut out, "never", &self.never);
         unless_default(&mut out, "expect", &self.expect);
@@ -45,6 +47,7 @@ fn fault(Fault { when, ends, outside_atlas, mut what, .. }: Fault) -> scenario::
             }
         }
     });
+
     let when = match when {
         When::At(at) => scenario::When::At(at),
         When::On { event, who, nth, after, plus } => scenario::When::On {
@@ -59,6 +62,7 @@ fn fault(Fault { when, ends, outside_atlas, mut what, .. }: Fault) -> scenario::
             scenario::When::DiskOp { who, nth: Range::fixed(nth), after, executed, times: 1 }
         }
     };
+
     let (until, lasts) = match ends {
         Ends::At(end) => (Some(end), None),
         Ends::After(span) => (None, Some(Range::fixed(span))),

@@ -185,6 +185,7 @@ impl ShortPlan {
             never: self.never,
             expect: self.expect,
         };
+
         if let Some(Drawn { swarm, clients }) = self.drawn {
             plan.validate()?;
             let scenario = Scenario {
@@ -219,6 +220,7 @@ impl Plan {
         self.write_conditions(&mut out);
         unless_default(&mut out, "engine", &EngineChanges::between(&CALM_ENGINE, &self.engine));
         unless_default(&mut out, "priorities", &self.priorities);
+
         if !self.faults.is_empty() {
             let _ = writeln!(
                 out,
@@ -226,6 +228,7 @@ impl Plan {
                 String::from_iter(self.faults.iter().map(fault_line))
             );
         }
+
         let _ = writeln!(out, "    clients: {},", clients_text(&self.clients));
         unless_default(&mut out, "sometimes", &self.sometimes);
         unless_default(&mut out, "never", &self.never);
@@ -327,6 +330,7 @@ impl ShortClient {
                 late_duplicate,
             }
         };
+
         Self {
             id: client.id,
             pace,
@@ -349,6 +353,7 @@ impl ShortClient {
             };
             Some(Operation { think, key, op, late_duplicate })
         };
+
         Some(Client {
             id: self.id,
             pace: self.pace.unwrap_or(Pace::AfterDue),

@@ -73,6 +73,7 @@ impl Plan {
                 Vec::from_iter(self.priorities.iter().map(ToString::to_string)).join(" ")
             ));
         }
+
         let (Self { network, disk, .. }, usual) = (self, crate::scenario::Disk::default());
         words.extend(
             (network.reorder_ppm > 0).then(|| format!("reorder_delay {}", network.reorder_delay)),
@@ -82,6 +83,7 @@ impl Plan {
             (disk.slow_ppm > 0)
                 .then(|| format!("slow operations {} ppm of {}", disk.slow_ppm, disk.slow)),
         );
+
         let clock = |clock: &super::Clock| {
             Some(format!("clock {} +{} at {} ppm", clock.node()?, clock.offset, clock.rate_ppm))
         };
@@ -99,6 +101,7 @@ impl Plan {
                 None => kinds.push((fault.what.kind(), 1)),
             }
         }
+
         let faults: Vec<_> = kinds.iter().map(|(kind, count)| format!("{count} {kind}")).collect();
         let faults = if faults.is_empty() { "none".to_owned() } else { faults.join(", ") };
         let unusual = self.unusual();
@@ -185,6 +188,7 @@ pub(super) fn operation_line(
         }
         Op::Cas { .. } => out.write_str(&line(op)),
     };
+
     if let Some(late) = late_duplicate {
         let _ = write!(out, ", late_duplicate: \"{late}\"");
     }

@@ -24,6 +24,7 @@ impl Plan {
         self.settings(&mut problems);
         self.weather(&mut problems);
         self.check_clocks(&mut problems);
+
         let mut names = BTreeSet::new();
         for (n, fault) in self.faults.iter().enumerate() {
             let id = Path::new().field("faults").item(n).field("id");
@@ -36,6 +37,7 @@ impl Plan {
             );
             self.fault(&mut problems, n, fault);
         }
+
         let timed = self.faults.iter().map(|fault| Timed {
             what: &fault.what,
             is_first: fault.when == When::At(Nanos(0)),
@@ -61,6 +63,7 @@ impl Plan {
             Nanos::ms(100),
             SAFETY_MAX,
         );
+
         let settle = Range::fixed(self.settle_election_timeouts);
         check::range(p, &root.field("settle_election_timeouts"), settle, 1, 1_000);
         check::engine(p, &root.field("engine"), &self.engine.said());
@@ -82,6 +85,7 @@ impl Plan {
             Nanos(0),
             check::LATENCY_MAX,
         );
+
         let rates = [
             ("loss_ppm", self.network.loss_ppm),
             ("duplicate_ppm", self.network.duplicate_ppm),
@@ -97,6 +101,7 @@ impl Plan {
             Nanos(0),
             check::LATENCY_MAX,
         );
+
         let disk = Path::new().field("disk");
         check::range(p, &disk.field("write"), self.disk.write, Nanos(0), check::LATENCY_MAX);
         check::range(p, &disk.field("fsync"), self.disk.fsync, Nanos(0), check::LATENCY_MAX);
@@ -127,6 +132,7 @@ impl Plan {
                     );
                 }
             }
+
             let twice = self.clocks[..n].iter().any(|other| other.who == clock.who);
             p.require(!twice, &who, "the same clock twice", "one entry for each");
             check::range(
@@ -136,6 +142,7 @@ impl Plan {
                 Nanos(0),
                 OFFSET_MAX,
             );
+
             check::range(
                 p,
                 &path.field("rate_ppm"),
@@ -198,6 +205,7 @@ impl Plan {
             "an end of what is over at once",
             "no `ends`",
         );
+
         let at = path.item(0);
         match fault.ends {
             Ends::WithPhase | Ends::Never => {}
@@ -250,6 +258,7 @@ pub(crate) fn check_clients(
             .iter()
             .fold(bytes, |sum, operation| sum.saturating_add(written(&operation.op)));
     }
+
     p.require(
         bytes <= WRITTEN_BYTES_MAX,
         path,
@@ -266,10 +275,12 @@ fn check_client(p: &mut Problems, path: &Path, client: &Client, command_bytes_ma
         Nanos::ms(1),
         check::LATENCY_MAX,
     );
+
     check::range(p, &path.field("retries"), Range::fixed(client.retries), 0, 10_000);
     if let Pace::Window(size) = client.pace {
         check::range(p, &path.field("pace").item(0), Range::fixed(size), 1, WINDOW_MAX);
     }
+
     let operations = client.operations.len() as u64;
     let expected = format!("at most {CLIENT_OPERATIONS_MAX}");
     p.require(
@@ -278,6 +289,7 @@ fn check_client(p: &mut Problems, path: &Path, client: &Client, command_bytes_ma
         format!("{operations} of them"),
         expected,
     );
+
     let value_max = command_bytes_max.saturating_sub(check::COMMAND_OVERHEAD_BYTES);
     // A value of this length is there to be refused.
     let is_overlong =
@@ -302,6 +314,7 @@ fn check_operation(p: &mut Problems, path: &Path, operation: &super::Operation, 
         operation.think,
         format!("at most {SAFETY_MAX}"),
     );
+
     if let Some(late) = operation.late_duplicate {
         p.require(
             late <= SAFETY_MAX,
@@ -310,6 +323,7 @@ fn check_operation(p: &mut Problems, path: &Path, operation: &super::Operation, 
             format!("at most {SAFETY_MAX}"),
         );
     }
+
     let bytes = written(&operation.op);
     p.require(
         bytes <= value_max,

@@ -64,6 +64,7 @@ impl Group {
             ),
             Load::Script(_) => unreachable!("a script is not drawn"),
         };
+
         Self {
             keys: sampler.setting(&name("keys"), group.keys),
             pace,
@@ -115,6 +116,7 @@ impl Group {
                 if is_overlong { self.overlong_bytes } else { even.pick(stream, self.value_bytes) },
             )
         };
+
         let op = match weighted(stream, &self.mix) {
             0 => Op::Get,
             1 => Op::Put(value(stream)),
@@ -122,6 +124,7 @@ impl Group {
             3 => Op::Cas { expected: expected(stream, id, n), new: value(stream) },
             _ => Op::Delete,
         };
+
         let late = stream.chance_ppm(self.late_duplicates_ppm);
         let late_duplicate = late.then(|| even.pick(stream, self.late_duplicate_delay));
         Operation { think, key, op, late_duplicate }

@@ -48,6 +48,7 @@ pub fn canonical(tokens: &[(Kind, &str)]) -> String {
         at == 0 || at > 1 && tokens[at - 1].1 == ":" && LISTS.contains(&tokens[at - 2].1)
     };
     let mut out = String::new();
+
     // One flag per open bracket: true if its entries have lines of their own.
     let mut open: Vec<bool> = Vec::new();
     for (at, (kind, text)) in tokens.iter().enumerate() {

@@ -100,6 +100,7 @@ impl Scenario {
                 Capability::DiskOps,
             ),
         ];
+
         let weather =
             weather.into_iter().filter_map(|(asked, capability)| asked.then_some(capability));
         let begins = |fault: &&Fault| {

@@ -149,11 +149,13 @@ impl Cluster {
             "All",
             "a target that leaves nodes for the other side",
         );
+
         let field = path.field("size");
         if let Target::Each(named) = with {
             let expected = format!("at least the {} nodes of `with`", named.len());
             problems.require(size.low >= named.len() as u64, &field, size.low, expected);
         }
+
         let found = if size.is_fixed() {
             format!("{} of {} nodes", size.low, self.nodes)
         } else {
@@ -166,6 +168,7 @@ impl Cluster {
             found,
             format!("1 to {} nodes on this side, so that both sides have some", self.nodes - 1),
         );
+
         if self.drawn {
             problems.require(
                 size.is_fixed(),
@@ -183,6 +186,7 @@ impl Cluster {
             format!("{} groups", groups.len()),
             "at least two groups",
         );
+
         let mut seen = Vec::new();
         for (g, group) in groups.iter().enumerate() {
             problems.require(
@@ -357,6 +361,7 @@ impl Cluster {
             "an empty list",
             "targets, such as [Node(1), Node(2)]",
         );
+
         for (n, item) in items.iter().enumerate() {
             let at = path.item(n);
             let is_one = !item.is_several() && *item != Target::Others;
@@ -529,6 +534,7 @@ pub(crate) fn engine(problems: &mut Problems, path: &Path, engine: &Engine) {
         ("tight_driver", engine.tight_driver),
         ("preallocate", engine.preallocate),
     ];
+
     for (name, switch) in switches {
         range(problems, &path.field(name), switch, false, true);
     }
@@ -540,6 +546,7 @@ pub(crate) fn engine(problems: &mut Problems, path: &Path, engine: &Engine) {
         SEGMENT_BYTES.0,
         SEGMENT_BYTES.1,
     );
+
     range(
         problems,
         &path.field("zero_ahead_bytes"),
@@ -547,6 +554,7 @@ pub(crate) fn engine(problems: &mut Problems, path: &Path, engine: &Engine) {
         0,
         ZERO_AHEAD_BYTES_MAX,
     );
+
     range(problems, &path.field("older_snapshots"), engine.older_snapshots, 0, 16);
     range(
         problems,
@@ -555,6 +563,7 @@ pub(crate) fn engine(problems: &mut Problems, path: &Path, engine: &Engine) {
         PIECE_BYTES_MIN,
         PIECE_BYTES_MAX,
     );
+
     range(
         problems,
         &path.field("snapshot_entries"),
@@ -562,6 +571,7 @@ pub(crate) fn engine(problems: &mut Problems, path: &Path, engine: &Engine) {
         0,
         SNAPSHOT_ENTRIES_MAX,
     );
+
     range(problems, &path.field("snapshot_bytes"), engine.snapshot_bytes, 0, SNAPSHOT_BYTES_MAX);
     range(
         problems,
@@ -570,6 +580,7 @@ pub(crate) fn engine(problems: &mut Problems, path: &Path, engine: &Engine) {
         0,
         SNAPSHOT_ENTRIES_MAX,
     );
+
     range(problems, &path.field("apply_time"), engine.apply_time, Nanos(0), LATENCY_MAX);
     range(problems, &path.field("session_expiry"), engine.session_expiry, Nanos(0), DISK_STALL_MAX);
     range(
@@ -579,6 +590,7 @@ pub(crate) fn engine(problems: &mut Problems, path: &Path, engine: &Engine) {
         1,
         PEER_MESSAGES_MAX,
     );
+
     range(
         problems,
         &path.field("batch_requests_max"),
@@ -586,6 +598,7 @@ pub(crate) fn engine(problems: &mut Problems, path: &Path, engine: &Engine) {
         1,
         BATCH_REQUESTS_MAX,
     );
+
     range(problems, &path.field("witnesses"), engine.witnesses, 0, NODES_MAX);
     range(problems, &path.field("older_nodes"), engine.older_nodes, 0, NODES_MAX);
     range(
@@ -595,6 +608,7 @@ pub(crate) fn engine(problems: &mut Problems, path: &Path, engine: &Engine) {
         0,
         OLDER_RELEASES as u64 - 1,
     );
+
     range(
         problems,
         &path.field("refused_snapshots_ppm"),
@@ -620,12 +634,14 @@ fn timing(problems: &mut Problems, path: &Path, engine: &Engine) {
             expected,
         );
     }
+
     let at = path.field("heartbeat");
     if range(problems, &at, heartbeat, Nanos::ms(1), LATENCY_MAX) {
         let holds = heartbeat.high.0.saturating_mul(2) <= election.low.0;
         let expected = format!("at most half of the shortest election timeout of {}", election.low);
         problems.require(holds, &at, heartbeat.high, expected);
     }
+
     let at = path.field("disk_stall");
     if range(problems, &at, stall, Nanos::ms(1), DISK_STALL_MAX) {
         let expected = format!("at least the longest election timeout of {}", election.high);
@@ -639,6 +655,7 @@ fn limits(problems: &mut Problems, path: &Path, limits: &Limits) {
         let least = if name == "command_bytes_max" { COMMAND_OVERHEAD_BYTES + 1 } else { least };
         range(problems, &path.field(name), limit, least, most);
     }
+
     let holds = [
         (
             "inflight_bytes_max",
@@ -653,6 +670,7 @@ fn limits(problems: &mut Problems, path: &Path, limits: &Limits) {
             limits.command_bytes_max,
         ),
     ];
+
     for (name, limit, what, one) in holds {
         let expected = format!("at least {what}, {} bytes", one.high);
         problems.require(limit.low >= one.high, &path.field(name), limit.low, expected);

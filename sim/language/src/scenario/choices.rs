@@ -92,6 +92,7 @@ impl Choices {
                     "2 to 64 values to choose from, such as OneOf(2, 4)",
                 );
             }
+
             let words: Vec<&str> = tokens[at.saturating_sub(2)..end]
                 .iter()
                 .map(|token| scanned.says(*token))
@@ -99,6 +100,7 @@ impl Choices {
             let name = words.concat();
             let equal: &mut u64 = names.entry(name.clone()).or_default();
             *equal += 1;
+
             let options = items
                 .iter()
                 .map(|item| (tokens[item.start].start, tokens[item.end - 1].end))
@@ -142,6 +144,7 @@ impl Choices {
             };
             ranges.insert(set.start, range);
         }
+
         Ok(self.replaced(|set| {
             let range = &ranges[&set.start];
             let written = &self.text[set.start..set.end];
@@ -181,6 +184,7 @@ impl Choices {
                 ends.push((measure(token.kind, text)?, text));
             }
         }
+
         let (low, high) =
             (ends.iter().min_by_key(|end| end.0)?, ends.iter().max_by_key(|end| end.0)?);
         Some(format!("({},{})", low.1, high.1))
@@ -255,6 +259,7 @@ fn misread(file: &str, text: &Text<'_>, error: Option<&ScenarioError>) -> Option
         if !may_mean_both || !tokens.get(open + 1).is_some_and(is_literal) {
             continue;
         }
+
         let items = text.items(open);
         let are_plain = items.iter().all(|item| item.len() == 1 && is_literal(&tokens[item.start]));
         let (Some(first), Some(last)) = (items.first(), items.last()) else { continue };
@@ -262,6 +267,7 @@ fn misread(file: &str, text: &Text<'_>, error: Option<&ScenarioError>) -> Option
             let third = items.get(2).map(|item| text.place(tokens[item.start].start));
             third.is_some_and(|place| (place.line, place.column) == (error.line, error.column))
         };
+
         if are_plain && items.len() >= 2 && error.is_none_or(third_is_blamed) {
             let (low, high) = (text.says(tokens[first.start]), text.says(tokens[last.start]));
             let values: Vec<&str> =

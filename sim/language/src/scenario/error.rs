@@ -148,6 +148,7 @@ pub fn utf8(file: &str, mut bytes: Vec<u8>) -> Result<String, ScenarioError> {
         [0xfe, 0xff, ..] | [0, 1..=255, ..] => Some(u16::from_be_bytes),
         _ => None,
     };
+
     if let Some(read) = read {
         return utf16(file, &bytes, read);
     }
@@ -172,10 +173,12 @@ fn utf16(file: &str, bytes: &[u8], read: fn([u8; 2]) -> u16) -> Result<String, S
         text.push(character);
         at += 2 * character.len_utf16();
     }
+
     let text = without_bom(&text).to_owned();
     if at + rest.len() == bytes.len() && rest.is_empty() {
         return Ok(text);
     }
+
     let Place { line, column } = Text::new(&text).place(text.len());
     let found = format!("half a character at byte offset {at}");
     Err(ScenarioError {
@@ -314,6 +317,7 @@ impl<'t, 'a> Spot<'t, 'a> {
             }
             _ => return None,
         };
+
         // ron rejects a bare name only after it has read it, so the name is the token before.
         let token = if self.start == self.end {
             self.text.token_before(self.end)

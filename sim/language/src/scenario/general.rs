@@ -22,6 +22,7 @@ pub(super) fn spell_out(text: &str) -> String {
         [2, 1, 0].map(|before| scanned.says(tokens[at - before])) == ["engine", ":", NAME]
     };
     let Some(at) = (2..tokens.len()).find(is_meant) else { return text.to_owned() };
+
     let has_fields = scanned.punct(at + 1) == Some('(');
     let fields = if has_fields { scanned.items(at + 1) } else { Vec::new() };
     let mut rest = String::new();
@@ -31,10 +32,12 @@ pub(super) fn spell_out(text: &str) -> String {
             let _ = write!(rest, "{name}: {values}, ");
         }
     }
+
     let (name, before) = (tokens[at], &text[..tokens[at].start]);
     if !has_fields {
         return format!("{before}({rest}){}", &text[name.end..]);
     }
+
     // The rest follows the given fields, so that these keep their columns.
     let last = fields.last().map_or(at + 1, |field| field.end.max(field.start + 1) - 1);
     let (end, comma) =

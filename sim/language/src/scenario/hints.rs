@@ -54,6 +54,7 @@ pub(super) fn anywhere(text: &Text<'_>, token: Token) -> Option<String> {
                 .token(token.end)
                 .is_some_and(|next| next.start == token.end && text.says(next) == "-")
     };
+
     match says.chars().next()? {
         '#' | ';' => Some("a comment with `//` in front".to_owned()),
         '-' if is_dashes() => Some("a comment with `//` in front".to_owned()),

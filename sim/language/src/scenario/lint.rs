@@ -91,6 +91,7 @@ pub fn lint_with(file: &str, text: &str, extras: &ScenarioExtras) -> Vec<Finding
         let error = ScenarioError::of_file(file, "no story", expected);
         findings.push(Finding { severity: Severity::Error, error });
     }
+
     let advice = Advice { scenario: &scenario };
     if extras.marks.is_empty() {
         findings.extend(located(Severity::Error, file, text, &advice.errors()));
@@ -160,6 +161,7 @@ impl Advice<'_> {
         let clients = &self.scenario.clients;
         let path = Path::new().field("clients");
         let mut warnings = Vec::new();
+
         // A swarm is meant to have quiet seeds too, so its busiest one counts.
         let end =
             |range: super::Range<u64>| if self.scenario.swarm { range.high } else { range.low };
@@ -171,6 +173,7 @@ impl Advice<'_> {
                 "at least 4, so that operations overlap",
             ));
         }
+
         let keys = clients.iter().map(|kv| end(kv.keys)).max().unwrap_or_default();
         if keys < 2 {
             warnings.push(invalid(
@@ -179,6 +182,7 @@ impl Advice<'_> {
                 "at least 2 keys, shared by all clients",
             ));
         }
+
         let (reads, all) = (sum(clients, |kv| kv.mix.get), sum(clients, |kv| kv.mix.total()));
         if reads.saturating_mul(3) < all {
             let found = format!("{} in {}", counted(reads, "read"), counted(all, "operation"));
@@ -188,6 +192,7 @@ impl Advice<'_> {
                 "at least a third: stale reads show only in reads",
             ));
         }
+
         let operations =
             sum(clients, |kv| end(kv.count).saturating_mul(operations(kv, self.scenario)));
         if operations < OPERATIONS_MIN {
@@ -212,6 +217,7 @@ impl Advice<'_> {
                 What::PowerLoss(_) | What::WipeDisk(_) | What::LoseTail(_) | What::Anything(_)
             )
         });
+
         for (n, fault) in self.scenario.faults.iter().enumerate() {
             if matches!(fault.what, What::LyingFsync(_)) && !loses_power {
                 let path = Path::new().field("faults").item(n).field("what");
@@ -221,11 +227,13 @@ impl Advice<'_> {
                     "a `PowerLoss` that shows the lie",
                 ));
             }
+
             let path = Path::new().field("faults").item(n);
             let start = match fault.when {
                 When::At(at) | When::Between(at, _) => at,
                 When::On { .. } | When::DiskOp { .. } => continue,
             };
+
             if start < BEFORE_FAULTS && !is_deployed {
                 let expected = format!(
                     "{BEFORE_FAULTS} at least: before, the cluster has no leader yet and clients \
@@ -233,6 +241,7 @@ impl Advice<'_> {
                 );
                 warnings.push(invalid(path.field("when").item(0), &start.to_string(), &expected));
             }
+
             let after = self.scenario.safety.0.saturating_sub(fault.until.unwrap_or_default().0);
             if fault.until.is_some() && after == 0 {
                 warnings.push(invalid(

@@ -83,6 +83,7 @@ impl fmt::Display for Nanos {
         if ns == 0 {
             return f.write_str("0s");
         }
+
         for (unit, unit_ns) in [("s", 1_000_000_000), ("ms", 1_000_000), ("us", 1_000)] {
             let thousandth = unit_ns / 1_000;
             if ns >= unit_ns && ns.is_multiple_of(thousandth) {
@@ -98,6 +99,7 @@ impl fmt::Display for Nanos {
                 };
             }
         }
+
         if ns >= 1_000 {
             write!(f, "{}.{:03}us", ns / 1_000, ns % 1_000)
         } else {

@@ -236,6 +236,7 @@ impl<'a> Text<'a> {
         if !matches!(self.punct(open)?, '(' | '[' | '{') {
             return None;
         }
+
         let mut entry = open + 1;
         let mut n = 0;
         while entry < self.tokens.len() && !matches!(self.punct(entry), Some(')' | ']' | '}')) {
@@ -338,6 +339,7 @@ fn token_at(text: &str, start: usize) -> Result<Token, usize> {
     if rest.starts_with("/*") {
         return Err(start + block_comment(rest));
     }
+
     let (kind, length) = match first {
         '"' => (Kind::Text, string(rest)),
         '\'' => (Kind::Text, character(rest)),

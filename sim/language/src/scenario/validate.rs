@@ -46,6 +46,7 @@ pub(crate) fn problems(scenario: &Scenario) -> Problems {
         Nanos::ms(100),
         SAFETY_MAX,
     );
+
     let settle = super::Range::fixed(scenario.settle_election_timeouts);
     check::range(p, &root.field("settle_election_timeouts"), settle, 1, 1_000);
     check::engine(p, &root.field("engine"), &scenario.engine);
@@ -58,6 +59,7 @@ pub(crate) fn problems(scenario: &Scenario) -> Problems {
             FaultRules { scenario, path: root.field("faults").item(n), fault }.check(p);
         }
     }
+
     let timed = scenario.faults.iter().map(|fault| Timed {
         what: &fault.what,
         is_first: fault.when == When::At(Nanos(0))
@@ -65,6 +67,7 @@ pub(crate) fn problems(scenario: &Scenario) -> Problems {
             && fault.chance_ppm.is_none(),
         is_permanent: fault.permanent,
     });
+
     deployment::check(p, &Vec::from_iter(timed));
     names(p, scenario);
     expect(p, &root.field("expect"), &scenario.expect);
@@ -79,6 +82,7 @@ fn expect(p: &mut Problems, path: &Path, expect: &Expect) {
         }
     }
     let Expect::AnyOf(ends) = expect else { return };
+
     p.require(ends.len() >= 2, path, format!("{} expected ends", ends.len()), "at least two");
     let is_flat = !ends.iter().any(|end| matches!(end, Expect::AnyOf(_)));
     p.require(is_flat, path, "AnyOf in AnyOf", "one list with all ends");
@@ -105,6 +109,7 @@ fn names(p: &mut Problems, scenario: &Scenario) {
             }
         });
     }
+
     for (n, name) in used {
         let path = Path::new().field("faults").item(n).field("what");
         p.require(
@@ -123,6 +128,7 @@ fn clients(p: &mut Problems, scenario: &Scenario) {
     if !p.require((1..=GROUPS_MAX).contains(&groups), &path, format!("{groups} groups"), expected) {
         return;
     }
+
     if let Some(script) = scenario.script() {
         let is_alone = groups == 1
             && Kv { load: Load::default(), ..scenario.clients[0].clone() } == Kv::default();
@@ -136,11 +142,13 @@ fn clients(p: &mut Problems, scenario: &Scenario) {
         p.require(!script.is_empty(), &path, "no client", "at least one");
         return check_clients(p, &path, script, scenario.engine.limits.command_bytes_max.low);
     }
+
     let mut bytes = 0_u64;
     for (n, group) in scenario.clients.iter().enumerate() {
         kv(p, &path.item(n), group, scenario);
         bytes = bytes.saturating_add(bytes_at_most(group, scenario));
     }
+
     let found = format!("clients that may want to write {bytes} bytes");
     p.require(
         bytes <= WRITTEN_BYTES_MAX,
@@ -155,6 +163,7 @@ fn kv(p: &mut Problems, path: &Path, group: &Kv, scenario: &Scenario) {
     check::range(p, &path.field("keys"), group.keys, 1, KEYS_MAX);
     load(p, &path.field("load"), &group.load, scenario.safety);
     mix(p, &path.field("mix"), group);
+
     let command = scenario.engine.limits.command_bytes_max.low;
     let value_max = command.saturating_sub(check::COMMAND_OVERHEAD_BYTES).max(1);
     check::range(p, &path.field("value_bytes"), group.value_bytes, 1, value_max);
@@ -206,6 +215,7 @@ fn mix(p: &mut Problems, path: &Path, group: &Kv) {
         ("cas", mix.cas),
         ("delete", mix.delete),
     ];
+
     for (name, weight) in weights {
         p.require(
             weight <= WEIGHT_MAX,
@@ -233,6 +243,7 @@ fn bytes_at_most(group: &Kv, scenario: &Scenario) -> u64 {
         .high
         .saturating_mul(u64::from(group.overlong_ppm.high))
         / 1_000_000;
+
     group
         .count
         .high
@@ -279,6 +290,7 @@ fn clocks(p: &mut Problems, scenario: &Scenario) {
                 expected,
             );
         }
+
         p.require(
             !seen.contains(who),
             &path.field("who"),
@@ -301,6 +313,7 @@ fn marks(p: &mut Problems, scenario: &Scenario) {
             "each mark once",
         );
     }
+
     for (n, mark) in scenario.never.iter().enumerate() {
         let path = Path::new().field("never").item(n);
         let is_listed = scenario.never[..n].contains(mark) || scenario.sometimes.contains(mark);
@@ -335,6 +348,7 @@ impl FaultRules<'_> {
             &self.fault.what,
             &self.scenario.expect,
         );
+
         if let Some(chance) = self.fault.chance_ppm {
             p.require(
                 chance <= MILLION,
@@ -435,12 +449,14 @@ impl FaultRules<'_> {
             p.require(fault.lasts.is_none(), &lasts, "an end of what is over at once", expected);
             return;
         }
+
         p.require(
             fault.until.is_none() || fault.lasts.is_none(),
             &lasts,
             "beside `until`",
             "one of the two",
         );
+
         if let Some(end) = fault.until {
             p.require(
                 fault.every.is_none(),
@@ -450,6 +466,7 @@ impl FaultRules<'_> {
             );
             self.until(p, &until, end);
         }
+
         if let Some(duration) = fault.lasts {
             let longest = Nanos(self.scenario.safety.0.saturating_sub(self.start().0));
             if check::range(p, &lasts, duration, Nanos(1), SAFETY_MAX) {

@@ -77,12 +77,14 @@ pub(crate) fn check_trigger<'a>(
         format!("{event:?}"),
         expected,
     );
+
     let path = path.field("who");
     let (Target::With(name, inner), Some(Vocabulary { marks, has_programs, .. }), true) =
         (who, own, is_own)
     else {
         return (who, path);
     };
+
     let (is_known, expected) = if event == Event::Mark {
         let hint = suggest(name, marks.iter().copied());
         (

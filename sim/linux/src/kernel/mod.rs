@@ -283,6 +283,7 @@ impl Kernel {
                 None => self.try_call()?,
             }
         }
+
         self.slices += 1;
         self.rests_until_ns = self.now_ns + (self.slices * REST_NS).min(REST_NS_MAX);
         Ok(())
@@ -324,9 +325,11 @@ impl Kernel {
                 return Ok(());
             }
         };
+
         self.end_disk_turn();
         self.thread().result = Some(result);
         self.may_stall();
+
         // The disk does one thing at a time. So a sync returns late, and other threads can write
         // what it has not covered.
         if matches!(self.call.number, SYS_fsync | SYS_fdatasync) && self.threads.len() > 1 {
@@ -342,6 +345,7 @@ impl Kernel {
         if std::mem::replace(&mut self.shown, time) != time {
             self.guest.show_time(time.0, time.1)?;
         }
+
         let mut result = Some(self.deliver_signal(result)?);
         // Calls that concern only the process itself are no reason to change threads.
         for _ in 0..256 {
@@ -360,6 +364,7 @@ impl Kernel {
                 }
             }
         }
+
         let (call, thread) = (self.call, self.thread());
         (thread.call, thread.result) = (call, result);
         if std::mem::take(&mut self.files.was_real) && self.free_calls > 0 {

@@ -67,6 +67,7 @@ impl Kernel {
                     | when(peer.is_none(), if access == O_WRONLY { EPOLLERR } else { EPOLLHUP })
             }
         };
+
         Some((
             events
                 | when(events & EPOLLIN != 0, EPOLLRDNORM)
@@ -111,6 +112,7 @@ impl Kernel {
             if operation == EPOLL_CTL_DEL { vec![0; 12] } else { self.guest.read(event, 12)? };
         require(self.table.id(epoll)? != self.table.id(descriptor)?, Errno::EINVAL)?;
         require(!matches!(self.table.get(descriptor)?.kind, Kind::File(_)), Errno::EPERM)?;
+
         let (object, descriptor) = (self.pollable(descriptor)?, descriptor as u32);
         let new = Interest {
             descriptor,
@@ -119,6 +121,7 @@ impl Kernel {
             token: field(&event, 4, 8),
             seen: None,
         };
+
         let interests = self.interests(epoll)?;
         match (
             operation,
@@ -167,6 +170,7 @@ impl Kernel {
             });
             false
         });
+
         // Those that were reported go to the end, so that none starves.
         interests.extend_from_slice(&reported);
         *self.interests(epoll)? = interests;
@@ -190,6 +194,7 @@ impl Kernel {
             entry[6..].copy_from_slice(&events.to_le_bytes());
             ready += u64::from(events != 0);
         }
+
         if ready == 0 {
             self.wait_until(Wait::Change, until_ns)?;
         }
@@ -224,10 +229,12 @@ impl Kernel {
             }
             results.push((at, found));
         }
+
         if ready == 0 {
             self.wait_until(Wait::Change, until_ns)?;
         }
         results.iter().try_for_each(|(at, found)| self.guest.write(*at, found))?;
+
         // Linux also ignores a timeout that it cannot write.
         let _ = self.put_time(timeout, until_ns.saturating_sub(self.now_ns), unit_ns);
         Ok(ready)

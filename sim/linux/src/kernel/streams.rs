@@ -171,6 +171,7 @@ impl Kernel {
         if let Kind::File(_) = object.kind {
             return self.read_file(descriptor, transfer);
         }
+
         require(transfer.offset.is_none(), Errno::ESPIPE)?;
         loop {
             match self.read_some(descriptor, transfer.len().saturating_sub(self.call.done), flags) {
@@ -221,6 +222,7 @@ impl Kernel {
                 .map_or(0, |timer| std::mem::take(&mut timer.expiries)),
             _ => return fail(Errno::EINVAL),
         };
+
         require(number > 0, Errno::EAGAIN)?;
         self.changed(id, EPOLLOUT);
         Ok(words(&[number]).into())
@@ -240,12 +242,14 @@ impl Kernel {
             Kind::Socket(socket) => self.write_to_socket(socket, transfer),
             _ => return fail(Errno::EINVAL),
         };
+
         if let Err(Break::Error(error)) = written {
             if error == Errno::EPIPE && transfer.message_flags & MSG_NOSIGNAL == 0 {
                 self.signal(Some(self.current), SIGPIPE);
             }
             return self.done_or(error);
         }
+
         self.call.done += written?;
         if self.call.done >= transfer.len() {
             return Ok(self.call.done);
@@ -316,6 +320,7 @@ impl Kernel {
         if self.terminal.bytes > PRINTED_BYTES_MAX {
             return endless(format!("{} MiB", PRINTED_BYTES_MAX >> 20));
         }
+
         let bytes = self.gather(transfer, transfer.len())?;
         let mut rest = &bytes[..];
         while !rest.is_empty() {

@@ -22,13 +22,16 @@ impl Kernel {
         if self.threads.len() == THREADS_MAX {
             return self.unsupported(format_args!("for more than {THREADS_MAX} threads at once"));
         }
+
         self.spawned += 1;
         let (id, mut arguments) = (self.pid + self.spawned as u64, self.call.arguments);
         arguments[0] = (flags & !of_ids) as u64;
+
         // A limit of the real machine is not the program's fault.
         self.guest
             .spawn(self.current, self.spawned, &arguments)
             .map_err(|error| Break::Exit(error.into()))?;
+
         let with = |flag, address| if flags & flag == 0 { 0 } else { address };
         self.threads.insert(self.spawned, Thread::new(with(CLONE_CHILD_CLEARTID, at_child)));
         self.put(with(CLONE_PARENT_SETTID, at_parent), &(id as u32).to_le_bytes())?;

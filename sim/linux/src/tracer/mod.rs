@@ -102,6 +102,7 @@ impl Guest {
             }
             ptrace::setregs(id, registers)?;
         }
+
         let mut signal = None;
         loop {
             self.watched.step();
@@ -113,6 +114,7 @@ impl Guest {
                 registers: r,
                 is_at_entry: matches!(status, WaitStatus::PtraceEvent(..)),
             };
+
             match status {
                 WaitStatus::PtraceEvent(_, _, libc::PTRACE_EVENT_SECCOMP) => {
                     return Ok(Stop::Call(

@@ -85,6 +85,7 @@ impl Guest {
             .stdout(Stdio::null())
             .stderr(Stdio::null())
             .process_group(0);
+
         let child = shell
             .spawn()
             .map_err(|error| format!("cannot start, because {SHELL} does not: {error}"))?;
@@ -97,6 +98,7 @@ impl Guest {
             watched: Watched::new(pid),
             _pinned: pinned,
         };
+
         let attached = guest.attach().map_err(|error| ("ptrace", error));
         match attached.and_then(|()| guest.execute(command)).and_then(|()| guest.confine(random)) {
             Ok(()) => Ok(guest),
@@ -177,6 +179,7 @@ impl Guest {
             &[SIG_SETMASK as u64, SCRATCH, 0, 8],
             &[0; 8],
         )?;
+
         let ignored = self.masks(MAIN).map_err(|error| ("/proc", error))?.ignored;
         for signal in (1..32).filter(|signal| ignored >> (signal - 1) & 1 == 1) {
             self.must("sigaction", SYS_rt_sigaction, &[signal, SCRATCH, 0, 8], &[0; 32])?;

@@ -70,6 +70,7 @@ impl Guest {
         let code = [&[0x49, 0xb8][..], &PAGE.to_le_bytes(), &CODE.concat()].concat();
         self.patch(base + text, &code)?;
         self.gate = base + text + code.len() as u64 - 3;
+
         let symbols =
             (offset(symbols)..offset(symbols) + number(symbols + 32, 8)).step_by(SYMBOL_BYTES);
         symbols.filter(|symbol| elf[symbol + 4] & 15 == STT_FUNC).try_for_each(|symbol| {

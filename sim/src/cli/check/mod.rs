@@ -38,6 +38,7 @@ pub(super) fn check(arguments: &Check) -> Result<u8, Refused> {
             arguments.files.len()
         )));
     }
+
     let (mut files, mut room) = (Vec::new(), ORDERED_MAX);
     for file in &arguments.files {
         match judge_file(file, arguments) {
@@ -48,17 +49,20 @@ pub(super) fn check(arguments: &Check) -> Result<u8, Refused> {
             Err(refused) => files.push(Err(refused)),
         }
     }
+
     let judged: Vec<_> = files.iter().filter_map(|file| file.as_ref().ok()).collect();
     if !judged.is_empty() {
         eprint!("{}", report::table(&judged));
         judged.iter().for_each(|file| eprint!("{}", report::explanation(file)));
     }
+
     for Refused(why) in files.iter().filter_map(|file| file.as_ref().err()) {
         eprintln!("{why}");
     }
     if arguments.json && !judged.is_empty() {
         output::json(&report::CheckJson::new(&judged))?;
     }
+
     let is_refused = judged.len() < files.len();
     Ok(if is_refused {
         USAGE
@@ -73,6 +77,7 @@ fn judge_file(file: &str, arguments: &Check) -> Result<Vec<FileJson>, Refused> {
     if let Ok(metadata) = std::fs::metadata(file) {
         options.admit(file, metadata.len())?;
     }
+
     let bytes = read_bytes(Path::new(file))?;
     let model = match &arguments.model {
         Some(model) => model.clone(),
@@ -87,6 +92,7 @@ fn judge_file(file: &str, arguments: &Check) -> Result<Vec<FileJson>, Refused> {
         judged = one.runs(runs)
     });
     bar.finish_and_clear();
+
     match read {
         Ok(()) => judged,
         Err(format::ReadError::Model(unknown)) => {
@@ -155,6 +161,7 @@ impl One<'_> {
         });
         let wall_ns = wall().saturating_sub(began);
         self.bar.set_message(format!("explaining the verdict on {file}"));
+
         let (mut json, orders, why) = describe(run, verdict, limits(self.arguments, &clock));
         if self.arguments.json && json.verdict == Verdict::Ok {
             json.orders = Some(format::report::orders(run, &orders)?);
@@ -163,6 +170,7 @@ impl One<'_> {
         json.model = self.model.to_owned();
         json.format = run.format().name();
         json.wall_ns = wall_ns;
+
         if let Some(page) = &self.arguments.html {
             self.bar.set_message(format!("drawing {file}"));
             let (limit, verdict) = (json.told_limit(), json.verdict.name());
@@ -242,6 +250,7 @@ fn describe(
         suspect_lines: run.suspect_lines().to_vec(),
         ..FileJson::default()
     };
+
     match verdict {
         Linearizability::Ok(orders) => {
             json.verdict = Verdict::Ok;

@@ -155,6 +155,7 @@ pub(super) fn table(files: &[&FileJson]) -> String {
             *width = (*width).max(cell.chars().count());
         }
     }
+
     let mut out = String::new();
     for row in &rows {
         let mut line = String::new();
@@ -209,6 +210,7 @@ pub(super) fn explanation(file: &FileJson) -> String {
             );
         }
     }
+
     if let Some(limit) = file.told_limit() {
         out += &format!("\n{}: nobody knows, because a limit was reached: {limit}\n", file.name());
     }
@@ -224,11 +226,13 @@ fn skipped(file: &FileJson) -> String {
             format!("\n{}: skipped {many} lines that are no operations of clients\n", file.name())
         }
     };
+
     for line in file.suspect_lines.iter().take(SUSPECTS_MAX) {
         let warning = "this skipped line looks like an operation or a part of one, so the verdict \
                        may be wrong";
         out += &format!("{}:{line}:1: warning: {warning}\n", shown::name(&file.file));
     }
+
     if SUSPECTS_MAX < file.suspect_lines.len() {
         out += &format!(
             "and {} more such lines, which --json has\n",

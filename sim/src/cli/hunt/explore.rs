@@ -90,6 +90,7 @@ impl Explorer {
         if let Some(Err(why)) = file.as_ref().map(|file| write(&state, file)) {
             return Err(Refused(why));
         }
+
         let began_ns = wall();
         Ok(Arc::new(Self {
             scenarios,
@@ -132,6 +133,7 @@ impl Explorer {
             },
             move || workers.work(),
         );
+
         self.progress.bar.finish_and_clear();
         let stopped = match &ended {
             Ended::Interrupted => Some(Stopped::Interrupted),
@@ -155,6 +157,7 @@ impl Explorer {
             if jobs.is_empty() || self.stop.load(Ordering::Relaxed) {
                 return Ok(());
             }
+
             let scenarios = &self.scenarios.named;
             let sweep = Sweep {
                 scenarios,
@@ -163,6 +166,7 @@ impl Explorer {
                 how: self.how,
                 stop: &self.stop,
             };
+
             let ended = sweep.run_in_arenas(
                 &|job| self.arena_of(*job),
                 &Sums::new(scenarios),
@@ -242,12 +246,14 @@ impl Explorer {
         ) {
             stopped = Some(Stopped::Interrupted);
         }
+
         if let Some(stopped) = stopped {
             eprintln!("\n{}", stopped.describe());
         }
         let lost = refused.into_iter().chain(parts.unsaved.take());
         let is_incomplete = lost.inspect(|why| eprintln!("{why}")).count() > 0;
         summary.excuse(&self.known).into_iter().for_each(|line| eprintln!("{line}"));
+
         match self.failures.worst().map_or(summary.verdict(), |worst| worst.min(summary.verdict()))
         {
             _ if stopped == Some(Stopped::Interrupted) => INTERRUPTED,
@@ -320,6 +326,7 @@ impl Listener for Explorer {
             &Findings::with_cause(judged, ran.cause.as_ref(), &again),
             &Pairs::of(judged),
         );
+
         if is_counted && judged.verdict() == Verdict::Unavailable {
             *self
                 .lock()
@@ -328,6 +335,7 @@ impl Listener for Explorer {
                 .entry(self.scenarios.named[job.scenario].name.clone())
                 .or_default() += 1;
         }
+
         if is_counted && let Some(line) = self.failures.add(job, ran, &again) {
             // Saved first, because the process may be killed before its generation ends.
             self.save();

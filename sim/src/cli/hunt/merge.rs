@@ -16,6 +16,7 @@ pub(super) fn merge(arguments: &Hunt) -> Result<u8, Refused> {
     let shards = by_number(read(&arguments.merge)?);
     let Some((_, (_, first))) = shards.first_key_value() else { return Ok(USAGE) };
     let count = first.exploration.shard.count();
+
     // A shard writes its file before its first run.
     let has_run =
         |number: &u32| shards.get(number).is_some_and(|(_, state)| state.exploration.runs() > 0);
@@ -24,16 +25,19 @@ pub(super) fn merge(arguments: &Hunt) -> Result<u8, Refused> {
     for (_, state) in shards.values().skip(1) {
         sum.merge(state);
     }
+
     let mut summary = HuntSummary::new(&sum);
     (summary.shard, summary.missing_shards) = (None, missing);
     if arguments.json {
         output::json(&summary)?;
     }
     eprint!("{}", summary.describe(arguments.verbose));
+
     let missing: Vec<_> = summary.missing_shards.iter().map(ToString::to_string).collect();
     if !missing.is_empty() {
         eprintln!("\nmissing shards of {count}: {}", missing.join(", "));
     }
+
     match summary.verdict() {
         _ if !summary.panics.is_empty() => Ok(PANIC),
         Verdict::Pass if !missing.is_empty() => Ok(USAGE),

@@ -204,6 +204,7 @@ impl HuntSummary {
         let Self { cpu_ns, marks, .. } = self;
         let names: Vec<_> = self.results.iter().map(|result| shown::name(&result.name)).collect();
         let mut out = self.table(is_verbose);
+
         // Writing into a string cannot fail.
         let _ = writeln!(
             out,
@@ -211,11 +212,13 @@ impl HuntSummary {
             counted(*marks, "mark"),
             brief::times(&Seconds(*cpu_ns).to_string())
         );
+
         out += &describe_account(&self.judged, &self.excused);
         // The pairs are those of the engine's features.
         if !crate::cli::program::program().system.has_programs() {
             out += &self.describe_pairs();
         }
+
         for (name, HuntedScenario { runs, missing, not_judged, vacuous, .. }) in
             names.iter().zip(&self.results)
         {
@@ -225,6 +228,7 @@ impl HuntSummary {
                 _ = writeln!(out, "{name}: found no {mark} in {runs} runs, expected it sometimes")
             });
         }
+
         for (name, of) in
             names.iter().zip(&self.results).filter(|(_, of)| of.is_often_unavailable())
         {
@@ -234,6 +238,7 @@ impl HuntSummary {
                 of.unavailable, of.runs
             );
         }
+
         for PanicJson { name, seed, message, replay } in &self.panics {
             let _ = writeln!(
                 out,
@@ -241,6 +246,7 @@ impl HuntSummary {
                 shown::name(name)
             );
         }
+
         for HuntedCause { cause, runs, name, seed, message, replay, seed_file, .. } in
             self.causes.iter().rev()
         {
@@ -266,6 +272,7 @@ impl HuntSummary {
                 .iter()
                 .map(|result| (shown::name(&result.name).into_owned(), counts(result))),
         );
+
         if !is_verbose && rows.len() > ROWS_MAX {
             let mut folders = BTreeMap::<&str, (usize, [u64; 3])>::new();
             for result in &self.results {
@@ -282,6 +289,7 @@ impl HuntSummary {
                 })
                 .collect();
         }
+
         rows.push(("all".to_owned(), [self.runs, self.failed, self.features]));
         let width = rows
             .iter()
@@ -304,6 +312,7 @@ impl HuntSummary {
             counted(*met_pairs, "pair"),
             unmet_pairs.len()
         );
+
         // Writing into a string cannot fail.
         unmet_pairs
             .iter()
@@ -317,6 +326,7 @@ impl HuntSummary {
                 unused[..unused.len().min(NAMED_MAX)].join(", ")
             );
         }
+
         if unmet_pairs.len().max(unused.len()) > NAMED_MAX {
             out += "  --json names them all\n";
         }
@@ -375,6 +385,7 @@ fn failures(findings: &Findings) -> String {
         .take(CAUSES_MAX)
         .map(|(Reverse(runs), cause)| format!("{runs} x {cause}"))
         .collect();
+
     match causes.len() {
         0 => "no failure".to_owned(),
         count => format!(

@@ -68,6 +68,7 @@ fn hostile_values_and_names_stay_text() {
     for part in ["<", ">", "<script", "</script", "<!--"] {
         assert_eq!(count(&hostile, part), count(&harmless, part), "{part}");
     }
+
     let data = hostile
         .split_once("id=\"data\">")
         .and_then(|(_, rest)| rest.split_once("</script>"))
@@ -75,6 +76,7 @@ fn hostile_values_and_names_stay_text() {
         .0;
     let data: serde_json::Value = serde_json::from_str(data).expect("JSON");
     assert_eq!(data["file"], "<img src=x onerror=alert(1)>&{{data}}.edn");
+
     let call = data["operations"][0][8].as_str().expect("a call");
     assert!(
         call.starts_with("write \"</script><script>alert(1)</script><!-- {{script}}"),

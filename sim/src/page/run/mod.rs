@@ -48,6 +48,7 @@ pub(crate) fn html(
             it.outcome.as_ref().map(|text| cut(text, 160))
         ])
     };
+
     let from_ns = entries.first().map_or(0, |first| first.at_ns);
     let data = json!({
         "title": title,
@@ -71,6 +72,7 @@ pub(crate) fn html(
         "chance": Vec::from_iter(chance),
         "branches": branches,
     });
+
     let mut packed = GzEncoder::new(Vec::new(), Compression::default());
     packed.write_all(&serde_json::to_vec(&data)?)?;
     let scripts = &[include_str!("data.js"), include_str!("draw.js"), include_str!("page.js")];

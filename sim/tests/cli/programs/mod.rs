@@ -27,6 +27,7 @@ fn with(program: &str, test: &str) -> Option<Folder> {
             .unwrap()
             .success()
     );
+
     folder.write("calm.ron", r#"Scenario(nodes: 1, safety: "3s", clients: [Kv()])"#);
     let said = squall(&folder, &format!("scenario list --node ./{program}"));
     assert!(
@@ -125,6 +126,7 @@ fn planted_bugs_are_found() {
         );
         expect(&folder, &line, code, "is violated");
     }
+
     let hunt = format!(
         "hunt programs/short --failures 1 --shrink 0 --node './counter serve early-unlock' {CLIENT}"
     );
@@ -177,6 +179,7 @@ fn seeds_repeat_across_processes_and_jobs() {
         0,
         "pass",
     );
+
     for seed in (all.json()["base_seed"].as_u64().unwrap()..).take(seeds) {
         expect(
             &folder,
@@ -185,6 +188,7 @@ fn seeds_repeat_across_processes_and_jobs() {
             "pass",
         );
     }
+
     assert_eq!(folder.list("all").len(), seeds);
     // A history has the nanosecond of each operation.
     folder.list("all").iter().for_each(|name| {
@@ -216,6 +220,7 @@ fn each_way_to_end_a_run_has_its_code_and_its_sentence() {
         ("./misfit {adress}", 2, "did you mean \"address\"?"),
         ("./misfit > log", 2, "no shell runs it"),
     ];
+
     for (node, code, words) in ends {
         expect(
             &folder,
@@ -224,6 +229,7 @@ fn each_way_to_end_a_run_has_its_code_and_its_sentence() {
             words,
         );
     }
+
     expect(
         &folder,
         "run calm.ron --seed 1 --node './misfit open a/b' --file calm.ron=a/b",
@@ -254,6 +260,7 @@ fn each_option_changes_the_result() {
         ("print", "--client './misfit print {id}'", "--clients 6", "client 6 prints: 6"),
         (&format!("say {read}"), "--model register", "--initial 7", "pass"),
     ];
+
     for (arguments, common, option, words) in cases {
         let node = format!("./misfit {arguments}");
         let line = format!(
@@ -300,6 +307,7 @@ fn a_replay_stops_for_a_debugger_and_its_children_die_with_it() {
         String::new(),
     );
     BufReader::new(storm.stdout.as_mut().unwrap()).read_line(&mut line).unwrap();
+
     let status = format!("/proc/{}/status", line.trim().strip_prefix("n1: gdb -p ").unwrap());
     let comes_to = |holds: fn(&str) -> bool| {
         (0..3_000).any(|_| {

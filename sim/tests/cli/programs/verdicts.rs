@@ -19,6 +19,7 @@ fn a_set_up_that_does_not_work_ends_at_its_smoke_run() {
         ("--node './register exit 3 no-settings'", 12, "no-settings"),
         (&format!("{PAIR} --client './register exit 1 no-script'"), 15, "no-script` never worked"),
     ];
+
     for (programs, code, words) in cases {
         for command in ["run", "hunt"] {
             let said = expect(&folder, &format!("{command} --json {programs}"), code, words);
@@ -49,6 +50,7 @@ fn a_pass_needs_something_to_judge_and_says_what() {
             "have both printed that they lead term 7",
         ),
     ];
+
     folder.write("one.ron", r#"Scenario(nodes: 1, safety: "200ms", clients: [Kv(count: 1)])"#);
     for (programs, code, words) in cases {
         expect(&folder, &format!("run one.ron --seed 1 --shrink 0 {programs}"), code, words);
@@ -63,6 +65,7 @@ fn a_disk_error_excuses_an_exit_and_an_abort_but_no_crash() {
         "disk.ron",
         format!(r#"Scenario(nodes: 1, safety: "1s", clients: [Kv(count: 1)], faults: [{fault}])"#),
     );
+
     for (end, code, words) in [
         ("exits", 0, "halt_after_disk_fault 1"),
         ("aborts", 0, "halt_after_disk_fault 1"),
@@ -127,6 +130,7 @@ fn a_silent_client_that_exits_at_each_error_tells_whether_its_server_is_back() {
         "kill.ron",
         format!(r#"Scenario(nodes: 1, safety: "1s", clients: [Kv(count: 1)], faults: [{fault}])"#),
     );
+
     for (server, code, words) in
         [("serve", 0, "pass"), ("serve once", 11, "no program has made progress")]
     {
@@ -149,6 +153,7 @@ fn a_shutdown_excuses_no_crash_and_an_allowed_exit_no_other_code() {
         "stop.ron",
         format!(r#"Scenario(nodes: 1, safety: "1s", clients: [Kv(count: 1)], faults: [{faults}])"#),
     );
+
     let cases = [
         (PAIR.replace("serve", "serve aborts"), 0, "failed_shutdown 1"),
         (PAIR.replace("serve", "serve crashes"), 12, "SIGSEGV"),
@@ -159,6 +164,7 @@ fn a_shutdown_excuses_no_crash_and_an_allowed_exit_no_other_code() {
         ),
         (r#"--node './register exit 4 "squall: progress"' --may-exit 3"#.to_owned(), 12, "code 4"),
     ];
+
     for (programs, code, words) in cases {
         expect(&folder, &format!("run stop.ron --seed 1 --shrink 0 {programs}"), code, words);
     }

@@ -112,6 +112,7 @@ fn names() -> Case {
         ];
         steps.extend(others.map(|op| (op, Err(DiskError::NotFound))));
     }
+
     steps.push((DiskOp::List, files(&[("old", 0)])));
     for name in kept {
         let ops = [
@@ -124,6 +125,7 @@ fn names() -> Case {
         steps.extend(ops.map(|op| (op, DONE)));
         steps.push((read(name, 0, 9), bytes(b"abc")));
     }
+
     let mut list: Vec<(&str, u64)> =
         kept.iter().map(|name| (*name, 3)).chain([("old", 0)]).collect();
     list.sort_unstable();
@@ -141,6 +143,7 @@ fn files_come_and_go() -> Vec<Case> {
         sync("a"),
         remove("a"),
     ];
+
     let absent = absent.into_iter().chain([
         rename("a", "b"),
         rename("a", "a"),

@@ -59,6 +59,7 @@ pub(super) async fn judge(env: MockEnv) -> Verdict {
             cluster::serve(Arc::clone(&cluster), member, stream)
         });
     }
+
     let addresses =
         BTreeMap::from_iter((1..=MEMBERS).map(NodeId).map(|member| (member, address(member))));
     let drill =
@@ -108,6 +109,7 @@ impl Drill {
             failed.extend(caller.await.expect("nobody aborts it")?);
         }
         sleep(REST).await;
+
         let mut cluster = self.cluster();
         cluster.elect();
         if let Some(command) = failed.iter().find(|command| cluster.effects.contains(command)) {
@@ -157,6 +159,7 @@ impl Drill {
                 }
                 Ok(())
             };
+
             let overdue = |_| breaks(Liveness, "does not end a request at its deadline");
             timeout(Duration::from_nanos(patience_ns + SLACK_NS), call)
                 .await
@@ -204,6 +207,7 @@ impl Drill {
         self.change_to(Weather::Calm);
         end_within(self.begin_commands(1, MEMBERS), 4 * MEMBERS * MS, "with a hint at the leader")
             .await?;
+
         let asked = self.change_to(Weather::Calm);
         if asked.len() as u64 > 1 + MEMBERS {
             return breaks(
@@ -211,6 +215,7 @@ impl Drill {
                 &format!("sends {} requests for {MEMBERS} commands, and has a hint", asked.len()),
             );
         }
+
         for _ in 0..MEMBERS {
             drop(self.client.reading(Reading::AnyMember).query(Bytes::new()).await);
         }

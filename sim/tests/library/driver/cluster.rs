@@ -170,6 +170,7 @@ impl MockCluster {
                 Reaction::Answer(Reply::Members { since: self.index, members })
             };
         }
+
         let refuse = |why| Reaction::Answer(Reply::Refused(why));
         let serves = member == self.leader
             || matches!(request, Request::FollowerQuery { .. } | Request::LocalQuery { .. });
@@ -199,6 +200,7 @@ impl MockCluster {
         if self.draw().is_multiple_of(16) {
             self.sessions = Sessions::new(&Limits::default());
         }
+
         let reaction = match self.draw() % 32 {
             0 | 1 => return Reaction::Answer(Reply::Refused(Refused::Busy)),
             2 | 3 => return Reaction::Answer(Reply::Refused(Refused::NotReady)),
@@ -208,6 +210,7 @@ impl MockCluster {
             10 => Reaction::Silence,
             _ => return Reaction::Answer(self.carry_out(request)),
         };
+
         match self.draw() % 3 {
             0 => drop(self.carry_out(request)),
             1 => self.uncommitted.push(request),
@@ -224,6 +227,7 @@ impl MockCluster {
             applied: index,
             output: [kind.as_bytes(), query].concat().into(),
         };
+
         match request {
             Request::Register => {
                 self.sessions.register(SessionId(index.0));

@@ -76,6 +76,7 @@ pub(super) async fn judge(env: MockEnv) -> Verdict {
         drop(follower);
         drill.halt().await
     };
+
     steps.await.map_err(|what| {
         Violation::new(
             Property::Transport,
@@ -91,6 +92,7 @@ async fn start(env: MockEnv, me: NodeId) -> Server<Echo, MockEnv> {
     };
     (raft.log.preallocate, raft.log.zero_ahead_bytes, raft.snapshots.bytes) =
         (false, 0, LONG_BYTES.0);
+
     let limits = Limits {
         write_bytes: 1 << 10,
         bulk_bytes_max: 4 * KIB,
@@ -98,6 +100,7 @@ async fn start(env: MockEnv, me: NodeId) -> Server<Echo, MockEnv> {
         session_idle_ns: IDLE_NS,
         ..Limits::for_config(&raft)
     };
+
     let peers: BTreeMap<_, _> =
         NODES.into_iter().filter(|node| *node != me).map(|node| (node, address(node))).collect();
     let config = ServerConfig {
@@ -142,6 +145,7 @@ impl Drill {
                 sleep(50 * STEP).await;
             }
         };
+
         let at = in_time("become leader", elected).await?;
         Ok((
             Self { env: machines[at].clone(), node: NODES[at], leader: servers.remove(at) },
@@ -182,6 +186,7 @@ impl Drill {
         };
         let (client, before) =
             (Client::new(self.env.clone(), options), self.leader.stats().bytes_sent);
+
         // Each of the two links takes half a millisecond for a KiB.
         let span_ns = bytes / KIB * MS + 200 * MS;
         let command = Request::Command {
@@ -197,6 +202,7 @@ impl Drill {
                  {answer:?}"
             ));
         }
+
         sleep(Duration::from_nanos(span_ns / 2)).await;
         match self.leader.stats().bytes_sent - before {
             sent if sent > bytes + bytes / 4 => {
@@ -218,9 +224,11 @@ impl Drill {
             let burst = Burst { session: self.register().await?, wishes, reads, is_alone: false };
             callers.push(madsim::task::spawn(burst.send(self.connect().await?)));
         }
+
         for caller in callers {
             caller.await.expect("nobody aborts it")?;
         }
+
         // The answers to clients that have hung up fail meanwhile.
         sleep(Duration::from_nanos(IDLE_NS)).await;
         let wishes =
@@ -279,6 +287,7 @@ impl Drill {
         ];
         let mut caller = self.connect().await?;
         self.env.break_log();
+
         let answers = async {
             caller.ask(&requests).await?;
             for _ in &requests {
@@ -318,6 +327,7 @@ impl Burst {
             query => Request::Query { query },
         };
         caller.ask(&Vec::from_iter((1..).zip(&self.wishes).map(request))).await.ok_or(CLOSED)?;
+
         for _ in 0..self.reads {
             let (at, reply) =
                 in_time("give a long answer", async { Ok(caller.reply().await.ok_or(CLOSED)?) })

@@ -44,6 +44,7 @@ proptest! {
             prop_assert!(clock.local(now) >= shown);
             shown = clock.local(now);
         }
+
         for span in spans {
             now += span;
             prop_assert!(clock.local(now) >= shown);
@@ -87,6 +88,7 @@ fn impatient(change: impl FnOnce(&mut Toys, &mut Recorder)) -> Vec<u64> {
     assert!(story.world.set_cut(NodeId(1), NodeId(2), true, &mut recorder));
     change(&mut story, &mut recorder);
     story.run_until(2 * SECOND, &mut recorder);
+
     let late = |(at_ns, seen): &(u64, &Observation)| {
         matches!(seen, Observation::Impatient { .. }).then_some(*at_ns)
     };

@@ -141,6 +141,7 @@ fn nothing_of_a_boot_reaches_the_next() {
             assert!(!story.world.start(node, &mut recorder), "it runs");
             story.run_until(story.world.now() + 3 * MS, &mut recorder);
         }
+
         let mut boots: Vec<_> = recorder
             .seen
             .iter()
@@ -149,11 +150,13 @@ fn nothing_of_a_boot_reaches_the_next() {
                 _ => None,
             })
             .collect();
+
         assert!(boots.iter().all(|(_, number, ..)| number.0 >= 1));
         let all = boots.len();
         boots.sort_by_key(|(.., entropy)| *entropy);
         boots.dedup_by_key(|(.., entropy)| *entropy);
         assert_eq!(boots.len(), all, "each boot has entropy of its own");
+
         boots.sort_by_key(|(.., now, _)| *now);
         boots.dedup_by_key(|(.., now, _)| *now);
         assert_eq!(boots.len(), all, "each boot's clock has an origin of its own");

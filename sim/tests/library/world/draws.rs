@@ -127,6 +127,7 @@ fn a_clock_offset_leaves_the_message_schedule() {
         assert!(sent.len() > 1000);
         (sent, boots, story.replies)
     };
+
     let (plain, plain_boots, plain_replies) = schedule(0);
     let (offset, offset_boots, offset_replies) = schedule(123_456_789_012);
     assert_eq!(plain, offset);

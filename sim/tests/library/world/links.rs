@@ -87,6 +87,7 @@ fn a_fault_of_one_kind_of_messages_leaves_the_others() {
         loss_ppm: None,
     }]);
     assert_eq!((lossy.len(), slow.len()), (usual.len(), usual.len()));
+
     let count = |kind: &str| usual.iter().filter(|sent| sent.1 == kind).count();
     assert!(count("ping") > 40 && count("append") > 100);
     for ((usual, lossy), slow) in usual.iter().zip(&lossy).zip(&slow) {
@@ -108,6 +109,7 @@ fn nobody_waits_for_late_messages_of_a_chosen_kind() {
     let mut late = LinkFaults::default();
     late.kinds =
         vec![KindWeather { kind: "append", latency_ns: Some((SECOND, SECOND)), loss_ppm: None }];
+
     let mut set = |story: &mut Toys, faults: &LinkFaults| {
         let (events, ends) = (story.world.events(), (NodeId(1), NodeId(2)));
         let changed = story.world.set_link_faults(ends.0, ends.1, faults.clone(), &mut recorder);
@@ -120,10 +122,12 @@ fn nobody_waits_for_late_messages_of_a_chosen_kind() {
         story.run_until(until_ns, &mut recorder);
         changed
     };
+
     assert_eq!([&late, &late].map(|faults| set(&mut story, faults)), [true, false]);
     let none = LinkFaults::default();
     assert_eq!([&none, &none].map(|faults| set(&mut story, faults)), [true, false]);
     story.run_until(3 * SECOND, &mut recorder);
+
     let (sent, delivered) = order(&recorder, Lane::Bulk);
     let first_late = sent
         .iter()
@@ -132,6 +136,7 @@ fn nobody_waits_for_late_messages_of_a_chosen_kind() {
         .expect("a late message");
     let overtook = delivered[first_late] - sent[first_late];
     assert!((30..70).contains(&overtook), "the next one arrived right after the fault: {overtook}");
+
     let mut arrived = delivered.clone();
     arrived.sort_unstable();
     assert_eq!(arrived, sent, "nothing was lost");
@@ -146,6 +151,7 @@ fn payloads_pass_a_limited_link_one_after_the_other() {
     story.world.measure(|message| {
         if let Message::Append { record, .. } = message { record.len() as u64 } else { 0 }
     });
+
     let mut limited = LinkFaults::default();
     limited.bytes_per_second = Some(1_600);
     assert!(story.world.set_link_faults(NodeId(1), NodeId(2), limited, &mut recorder));
@@ -157,6 +163,7 @@ fn payloads_pass_a_limited_link_one_after_the_other() {
         LinkFaults::default(),
         &mut recorder
     ));
+
     let ended = recorder.seen.len();
     story.run_until(5 * SECOND, &mut recorder);
     let appends = |seen: &[(u64, Seen)]| -> Vec<(u64, u64, bool)> {
@@ -170,6 +177,7 @@ fn payloads_pass_a_limited_link_one_after_the_other() {
         };
         seen.iter().filter_map(append).collect()
     };
+
     let (waiting, lost): (Vec<_>, Vec<_>) =
         appends(&recorder.seen[began..ended]).into_iter().partition(|append| !append.2);
     assert!(lost.len() > 50, "the queue was full for {} appends", lost.len());
@@ -181,6 +189,7 @@ fn payloads_pass_a_limited_link_one_after_the_other() {
         waiting.len()
     );
     assert!((SECOND..SECOND + 30 * MS).contains(&(last.1 - last.0)), "{last:?}");
+
     let later = appends(&recorder.seen[ended..]);
     assert!(
         later.len() > 100 && later.iter().all(|(at_ns, due_ns, _)| due_ns - at_ns <= 11 * MS),
@@ -204,6 +213,7 @@ fn a_copy_is_a_second_delivery_and_never_the_only_one() {
             .filter(|(_, seen)| matches!(seen, Seen::Delivered { copy, .. } if *copy == of_copies))
             .count() as u64
     };
+
     let counters = story.world.counters();
     assert!(delivered(true) > 200);
     assert!(
@@ -226,12 +236,14 @@ fn a_reset_takes_what_is_under_way_both_ways_and_nothing_else() {
         Toys::new(2, squall_sim::world::Settings { links: weather, ..calm() }, &mut recorder);
     story.interval_ns = MS;
     story.run_until(SECOND, &mut recorder);
+
     let before = recorder.seen.len();
     assert!(story.world.reset(NodeId(2), NodeId(1), &mut recorder));
     let [(_, Seen::Reset { in_flight })] = recorder.seen[before..] else {
         panic!("one event: {:?}", &recorder.seen[before..])
     };
     assert!(in_flight > 20, "{in_flight}");
+
     story.run_until(2 * SECOND, &mut recorder);
     let after = &recorder.seen[before..];
     let dropped = |from: u64, to: u64| {
@@ -243,6 +255,7 @@ fn a_reset_takes_what_is_under_way_both_ways_and_nothing_else() {
         };
         after.iter().filter(lost).count() as u64
     };
+
     assert!(dropped(1, 2) > 0 && dropped(2, 1) > 0);
     assert_eq!(dropped(1, 2) + dropped(2, 1), in_flight, "all of it is lost, copies too");
     assert_eq!(story.world.counters().reset, in_flight, "and nothing else");
@@ -261,11 +274,13 @@ fn a_garbled_message_is_lost_and_its_connection_with_it() {
     let mut story = Toys::new(2, calm(), &mut recorder);
     story.interval_ns = MS;
     story.run_until(SECOND, &mut recorder);
+
     let mut faults = LinkFaults::default();
     faults.garble_ppm = 20_000;
     assert!(story.world.set_link_faults(NodeId(1), NodeId(2), faults, &mut recorder));
     let before = recorder.seen.len();
     story.run_until(4 * SECOND, &mut recorder);
+
     let after = &recorder.seen[before..];
     let garbled: Vec<u64> = after
         .iter()
@@ -277,6 +292,7 @@ fn a_garbled_message_is_lost_and_its_connection_with_it() {
             _ => None,
         })
         .collect();
+
     let resets: Vec<u64> = after
         .iter()
         .filter(|(_, seen)| matches!(seen, Seen::Reset { .. }))
@@ -287,6 +303,7 @@ fn a_garbled_message_is_lost_and_its_connection_with_it() {
         resets.iter().all(|at_ns| garbled.contains(at_ns)),
         "a connection ends when such a message arrives"
     );
+
     // Of several garbled messages on one connection, only the first one arrives.
     assert!(resets.len() > 10 && resets.len() <= garbled.len());
     let dropped = after
@@ -315,6 +332,7 @@ fn a_one_way_cut_stops_one_way() {
     let mut story = Toys::new(2, calm(), &mut recorder);
     story.run_until(SECOND, &mut recorder);
     assert!(story.world.set_cut(NodeId(2), NodeId(1), true, &mut recorder));
+
     let start = recorder.seen.len();
     story.run_until(2 * SECOND, &mut recorder);
     let delivered = |from: u64, to: u64| {
@@ -326,6 +344,7 @@ fn a_one_way_cut_stops_one_way() {
         };
         recorder.seen[start..].iter().filter(of_link).count()
     };
+
     assert_eq!(delivered(2, 1), 0);
     assert!(delivered(1, 2) > 100);
     let in_flight =
@@ -360,10 +379,12 @@ fn messages_outlive_their_sender() {
             .filter(|(_, seen)| matches!(seen, Seen::Sent { message: Message::Ping { .. }, .. }))
             .count()
     };
+
     while pings(&recorder) < 2 {
         story.world.step(&mut recorder);
     }
     assert!(story.world.kill(NodeId(1), &mut recorder));
+
     story.run_until(SECOND / 10, &mut recorder);
     let heard = [2, 3].map(|node| {
         recorder
@@ -385,14 +406,17 @@ fn clients_are_answered_over_links_of_their_own() {
     let settings = squall_sim::world::Settings { client_links: lossy, ..calm() };
     let mut story = Toys::new(2, settings, &mut recorder);
     story.run_until(4 * SECOND, &mut recorder);
+
     let mut handles: Vec<_> = story.replies.iter().map(|(_, handle, _)| *handle).collect();
     let replies = handles.len();
     handles.sort_unstable();
     handles.dedup();
+
     let asked = story.world.counters().requests;
     assert!((handles.len() as u64) < asked * 9 / 10, "some requests or replies are lost");
     assert!(handles.len() < replies, "some are answered twice");
     assert!(handles.len() as u64 > asked * 7 / 10);
+
     // A cut of one client's link does not affect the other client.
     assert!(story.world.set_client_cut(ClientId(0), NodeId(1), true, &mut recorder));
     let (before, heard) = (story.replies.len(), story.world.now());
@@ -403,6 +427,7 @@ fn clients_are_answered_over_links_of_their_own() {
             .iter()
             .all(|(at_ns, handle, _)| handle.0 % 2 == 1 && *at_ns > heard)
     );
+
     let unknown = story.world.request(
         ClientId(7),
         RequestHandle(0),

@@ -93,6 +93,7 @@ fn pausing_again_while_held_inputs_are_handed_over_keeps_the_order() {
             assert!(story.world.resume(NodeId(2), &mut recorder));
         }
     }
+
     let pings: Vec<u64> = recorder
         .observed(2)
         .filter_map(|(_, seen)| match seen {
@@ -110,11 +111,13 @@ fn a_kill_forgets_what_was_held() {
     let mut story = Toys::new(2, calm(), &mut recorder);
     story.run_until(SECOND, &mut recorder);
     assert!(story.world.pause(NodeId(2), &mut recorder));
+
     story.run_until(SECOND + 500 * MS, &mut recorder);
     assert!(story.world.kill(NodeId(2), &mut recorder));
     assert!(story.world.start(NodeId(2), &mut recorder));
     let started = recorder.seen.len();
     story.run_until(2 * SECOND, &mut recorder);
+
     let first = recorder.seen[started..].iter().find_map(|(at_ns, seen)| match seen {
         Seen::Observed { node: NodeId(2), observation: Observation::Ping { number } } => {
             Some((*at_ns, *number))

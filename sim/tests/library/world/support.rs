@@ -58,6 +58,7 @@ impl<P: Process<Message = Message, Observation = Observation>> Observer<P> for R
             self.seen.last().is_none_or(|(before_ns, _)| *before_ns <= at_ns),
             "time runs backwards"
         );
+
         let crashed = |node, crash, loss, disk| Seen::Crashed {
             node,
             crash,

@@ -59,6 +59,7 @@ impl Lives {
                 QueueCall::Unknown => unknown.push((window.from, operation)),
             }
         }
+
         unknown.sort_unstable();
         lives.retain(|life| {
             (life.put.is_certain() && !(mutant!(WhatStaysNeverCame) && life.dequeue == NONE))

@@ -22,6 +22,7 @@ impl Lives {
         };
         let moments = moments(&self.lives, &self.empty)?;
         let slot = |life: &Life| moments.partition_point(|(gap, _)| *gap < life.taken.from);
+
         // A value lives between two moments at which the queue was empty, as early as possible.
         sort::by_number(&mut values, |value| slot(&self.lives[*value as usize]) as u64);
         let mut steps = Vec::with_capacity(2 * values.len() + moments.len());
@@ -40,6 +41,7 @@ impl Lives {
                 steps.push((slot, taken, 1, rank, life.dequeue));
             }
         }
+
         steps.extend(
             moments
                 .iter()
@@ -56,6 +58,7 @@ fn moments(lives: &[Life], dequeues: &[(Window, u32)]) -> Option<Vec<(u32, u32)>
     if dequeues.is_empty() {
         return Some(Vec::new());
     }
+
     // Values are certainly in the queue from the first gap up to, not including, the second one.
     let mut there: Vec<(u32, u32)> = lives
         .iter()
@@ -70,6 +73,7 @@ fn moments(lives: &[Life], dequeues: &[(Window, u32)]) -> Option<Vec<(u32, u32)>
         }
         is_joined
     });
+
     let first = |(window, operation): &(Window, u32)| {
         let before = there.partition_point(|(from, _)| *from <= window.from);
         let within = before.checked_sub(1).filter(|_| !mutant!(EmptyWithValuesInside));

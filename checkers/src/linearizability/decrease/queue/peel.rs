@@ -26,6 +26,7 @@ pub(super) fn peel(lives: &mut [Life], unknown: &[(u32, u32)]) -> Option<Vec<u32
     if mutant!(EnqueuesInAnyOrder) {
         puts.by_to.clear();
     }
+
     // The number of sides on which each value still waits.
     let mut waits: Vec<u8> =
         lives.iter().map(|life| if life.dequeue == NONE { 1 } else { 2 }).collect();
@@ -43,6 +44,7 @@ pub(super) fn peel(lives: &mut [Life], unknown: &[(u32, u32)]) -> Option<Vec<u32
                 _ => {}
             }
         };
+
         puts.release(&is_out, &mut release);
         let first_taken = takes.release(&is_out, &mut release);
         let value = if let Some(value) = free.pop() {

@@ -37,6 +37,7 @@ impl Chain {
             }
             links.entry(seen.len()).or_insert((seen, Vec::new())).1.push(operation);
         }
+
         let mut rank_of = vec![UNSEEN; calls.elements];
         let mut reads = Vec::new();
         for (rank, (seen, operations)) in (0..).zip(links.values()) {
@@ -45,6 +46,7 @@ impl Chain {
             }
             reads.extend(operations.iter().map(|operation| (rank, *operation)));
         }
+
         let mut elements: Vec<(u32, u32)> =
             (0..).zip(rank_of).map(|(element, rank)| (rank, element)).collect();
         elements.sort_unstable();

@@ -105,6 +105,7 @@ impl Stay {
                 _ => {}
             }
         }
+
         if !(was_seen || taken_out.is_some() || add.is_some_and(Window::is_certain)) {
             return Some(NEVER_THERE);
         }
@@ -123,6 +124,7 @@ impl Stay {
         if latest_begin < add.from && !mutant!(SeenBeforeItsAdd) {
             return None;
         }
+
         // If no operation requires it to stay, it comes and goes at one moment.
         Some(Self {
             begins: latest_begin.min(ends),

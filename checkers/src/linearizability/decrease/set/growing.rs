@@ -51,6 +51,7 @@ pub(super) fn order(
         Element { add: None, is_present: false, absent_from: 0, added: LATER };
         calls.elements
     ];
+
     for ((operation, op), call) in (0..).zip(&partition.ops).zip(&calls.calls) {
         let Some(window) = Window::new(op, end) else { continue };
         match *call {
@@ -66,6 +67,7 @@ pub(super) fn order(
             _ => {}
         }
     }
+
     add_and_read(&mut elements, chain, partition, end, &mut steps)?;
     for ((operation, op), call) in (0..).zip(&partition.ops).zip(&calls.calls) {
         let (SetCall::Present(element), Some(window)) = (*call, Window::new(op, end)) else {
@@ -102,6 +104,7 @@ fn add_and_read(
             }
             Some(())
         };
+
     for (rank, element) in &chain.elements {
         read_up_to(*rank, last_add, &mut last_read, steps)?;
         let element = &mut elements[*element as usize];
@@ -112,6 +115,7 @@ fn add_and_read(
         if !is_needed {
             continue;
         }
+
         let (window, operation) = element.add?;
         element.added = within(
             window,

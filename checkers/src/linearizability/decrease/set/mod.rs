@@ -74,6 +74,7 @@ impl SetCalls {
                     SetCall::All(position(reads.len() - 1))
                 }
             };
+
             is_added.resize(numbers.len(), false);
             if let SetCall::Add(element) = call
                 && std::mem::replace(&mut is_added[element as usize], true)

@@ -59,6 +59,7 @@ pub fn with_cluster(voters: u64, kept: u64, test: impl AsyncFnOnce(Rc<Cluster>))
             print(info);
         }));
     });
+
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_time()
         .start_paused(true)

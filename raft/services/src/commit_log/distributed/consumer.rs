@@ -143,6 +143,7 @@ async fn ask<E: Env>(log: &DistributedLog<E>, position: Position, needs: LogInde
             restored_at: log.usage().await?.restored_at,
         });
     }
+
     let done = log
         .cluster()
         .read_at_least::<CommitLog>(needs, Command::Read { from, records_max: usize::MAX })
@@ -151,6 +152,7 @@ async fn ask<E: Env>(log: &DistributedLog<E>, position: Position, needs: LogInde
         &done.answer,
         Ok(super::Answer::Records(records, all)) if from + records.len() as u64 == all.end
     );
+
     match log.page_of(from, usize::MAX, done.answer).await {
         // That member may be behind. Only a linearizable read tells whether the offset exists.
         Err(Error::OutOfRange { range, .. })

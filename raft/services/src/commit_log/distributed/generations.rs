@@ -88,6 +88,7 @@ impl Generations {
             }
             None => (0, Bytes::new()),
         };
+
         let in_use = Mutex::new((current.max(last.unwrap_or(0)), Vec::new()));
         let all = Self {
             writer: io.0,
@@ -213,6 +214,7 @@ impl Disk for Prefixed {
             DiskOp::Rename { from, to } => [from, to].into_iter().for_each(widen),
             DiskOp::SyncDir | DiskOp::List => {}
         }
+
         let narrow =
             |(file, len): (FileName, u64)| Some((file.0.strip_prefix(&self.prefix)?.into(), len));
         Ok(match lock(&self.disk).execute(&op)? {

@@ -68,6 +68,7 @@ pub(super) async fn tend<E: Env>(raft: Raft<CommitLog, E>) {
             Err(_) => env.sleep_until(env.now().plus_ns(TIMEOUT_NS)).await,
         }
     };
+
     let mut maintenance = Maintenance {
         raft,
         peers: Peers(BTreeMap::new()),
@@ -78,6 +79,7 @@ pub(super) async fn tend<E: Env>(raft: Raft<CommitLog, E>) {
         probes_at: now,
         obstacle: None,
     };
+
     loop {
         if let Ok(own) = maintenance.raft.client() {
             maintenance.peers.follow(own, &maintenance.raft.status(), &budget);
@@ -112,11 +114,13 @@ impl<E: Env> Maintenance<E> {
                 env.now(),
             )
         };
+
         let (obstacle, began, found, ended) =
             self.raft.read_with(Consistency::Local, examine).await?;
         if let Some(obstacle) = obstacle {
             (self.obstacle, self.probes_at) = (obstacle, now.plus_ns(PROBE_NS));
         }
+
         if let Some(scrubbed) = found.scrubbed {
             (self.scrubbed, self.scrubs_at) = (
                 scrubbed,
@@ -129,11 +133,13 @@ impl<E: Env> Maintenance<E> {
                 ),
             );
         }
+
         let remedy = "truncate the log, lower `retain`, or enlarge the volume";
         self.raft.report(
             ProblemKind::Space,
             found.lack_of_room.map(|what| format!("node {id} {what}; {remedy}")),
         );
+
         let has_repaired =
             if let Some(damage) = found.damage { self.repair(damage).await? } else { false };
         if self.raft.status().is_leader() {
@@ -165,6 +171,7 @@ impl<E: Env> Maintenance<E> {
                 ));
                 continue;
             };
+
             let patch =
                 move |log: &CommitLog| lock(&log.records).patch(start, &records, &log.shared.room);
             match self.raft.read_with(Consistency::Local, patch).await? {
@@ -184,6 +191,7 @@ impl<E: Env> Maintenance<E> {
                 }
             }
         }
+
         let trouble = trouble.or_else(|| Some(format!("{}; it repairs them", damage.first()?.1)));
         let obstacle = self
             .obstacle
@@ -234,12 +242,14 @@ impl CommitLog {
         {
             self.fail_at(&error);
         }
+
         let is_current = offsets == (lowest..records.end());
         room.note_reusable(if is_current {
             self.usage().bytes
         } else {
             records.bytes_from(lowest).unwrap_or(0)
         });
+
         let from =
             scrubbed.map(|scrubbed| if scrubbed < offsets.end { scrubbed } else { 0 }.max(lowest));
         Findings {

@@ -40,6 +40,7 @@ impl CommitLog {
                 "folder: found an empty path, expected the folder of this member".to_owned(),
             ));
         }
+
         let (records, mut options) = (folder.join(FOLDER), LogOptions::new());
         let refused = |error| match error {
             LogError::Locked { .. } | LogError::Folder { .. } => {
@@ -62,6 +63,7 @@ impl CommitLog {
         let readers = [reader, read_folder(&records).map_err(refused)?];
         let machine =
             Self::open(writer, readers, options.segment_bytes(segment_bytes)).map_err(refused)?;
+
         // The working directory may change later.
         machine
             .shared
@@ -95,6 +97,7 @@ impl CommitLog {
         let shared = Shared::new(generations, Prefixed::whole(meter));
         shared.room.remove_spare();
         shared.generations.confirm(&checkpoint)?;
+
         let mut machine = Self::empty(&shared);
         if let Some((mut head, note)) = read_checkpoint(&checkpoint)? {
             let (log, offsets) = (shared.generations.log(generation)?, head.usage.offsets.clone());

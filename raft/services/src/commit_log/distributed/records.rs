@@ -201,10 +201,12 @@ impl Records {
                 self.backlog.pop_front();
                 self.backlog_bytes -= first.len() as u64;
             }
+
             self.report_backlog(room);
             room.make_spare();
             is_tight |= room.is_tight();
             let Some(log) = self.log.as_mut().filter(|_| is_tight) else { return Ok(()) };
+
             let discarded = match log.discard(self.gone, lowest) {
                 Err(error) if error.is_full() && room.remove_spare() => {
                     log.discard(self.gone, lowest)
@@ -288,12 +290,14 @@ impl Records {
         {
             *file = format!("g{}-{file}", self.generation);
         }
+
         // Most damage hits one record, and the next one can be found.
         if let Err(LogError::Damaged(damage)) = &mut result
             && self.log.as_mut().and_then(|log| log.find(page.next() + 1)).is_some()
         {
             damage.records.end = page.next() + 1;
         }
+
         if let Err(error) = &result {
             let (known, at) = (&mut *lock(&self.damage), page.next());
             if known.len() < DAMAGES_MAX && known.range(..=at).all(|(_, (end, _))| *end <= at) {
@@ -337,6 +341,7 @@ impl Records {
                 return Err(error);
             }
         }
+
         if page.next() >= self.written() {
             page.add(self.backlog_from(page.next()));
         }

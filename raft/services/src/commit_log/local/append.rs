@@ -96,6 +96,7 @@ impl<D: Disk> Log<D> {
             count += 1;
             frames_bytes += bytes + (FRAME_BYTES + TAG_BYTES) as u64;
         }
+
         let end =
             next.checked_add(count).ok_or(LogError::OffsetsExhausted { next, records: count })?;
         if count > 0 {
@@ -124,6 +125,7 @@ impl<D: Disk> Log<D> {
             position = next_sector(position);
             piece.extend(segment.mark(end));
         }
+
         for (tag, payload) in records {
             if piece.len() >= PIECE_BYTES {
                 self.io.write(&file, position, piece)?;
@@ -137,6 +139,7 @@ impl<D: Disk> Log<D> {
             };
             add_point(&mut self.points, end);
         }
+
         self.io.write(&file, position, piece)?;
         self.unsynced.get_or_insert(segment.end);
         self.set_end(end);
@@ -153,6 +156,7 @@ impl<D: Disk> Log<D> {
             next_sector(segment.end.position)
         };
         self.unsynced.get_or_insert(segment.end);
+
         // A truncation needs room only if the file is shorter, because the disk has refused the
         // mark too.
         let is_shorter = |io: &mut Io<D>| {
@@ -182,6 +186,7 @@ impl<D: Disk> Log<D> {
         if let Some(segment) = self.open_segment().filter(has_room) {
             return Ok(segment);
         }
+
         self.sync()?;
         if let Some(full) = self.open_segment() {
             // The sync of the mark lets the disk close the file.
@@ -189,6 +194,7 @@ impl<D: Disk> Log<D> {
             self.write_index(full, &self.points.clone())?;
             self.lengths.is_some().then(|| self.save_lengths(full)).transpose()?;
         }
+
         let start = self.state.end();
         let segment = Segment { log: self.state.log, number: self.state.number, start, end: start };
         self.create(segment)?;
@@ -196,6 +202,7 @@ impl<D: Disk> Log<D> {
             .sync(&segment.file())
             .and_then(|()| self.io.sync_folder())
             .map_err(|error| self.fail(error))?;
+
         let mut state = State { number: segment.number + 1, is_open: true, ..self.state.clone() };
         state.segments.push(segment);
         self.commit(state)?;

@@ -174,6 +174,7 @@ impl fmt::Display for Damage {
                 "found a segment that is newer than the state files, expected files of one time"
             ),
         }?;
+
         if self.records.is_empty() {
             Ok(())
         } else {

@@ -110,6 +110,7 @@ pub(super) fn remove(folder: &Path) -> Result<(), LogError> {
         }
         _ => Ok(()),
     };
+
     let log = folder.join("log");
     if !log.is_symlink() {
         check(&log, fs::remove_dir(&log))?;

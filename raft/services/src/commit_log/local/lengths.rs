@@ -93,13 +93,16 @@ impl<D: Disk> Log<D> {
             .find(|it| it.end.offset > gone.max(it.start.offset))
             .copied();
         let Some(segment) = first.filter(|it| it.end.offset <= lowest) else { return Ok(None) };
+
         self.sync()?;
         if !self.save_lengths(segment)? {
             return Ok(None);
         }
+
         if self.open_segment() == Some(segment) {
             self.commit(State { is_open: false, ..self.state.clone() })?;
         }
+
         // A killed process may have left the file in the page cache only.
         self.io.sync(&segment.lengths_file())?;
         self.io.sync_folder()?;
@@ -166,6 +169,7 @@ impl<D: Disk> Log<D> {
         let (&len, before) = lengths.get(place(from.offset)..=place(offset))?.split_last()?;
         let (payload, frame_len) =
             (before.iter().copied().map(u64::from).sum::<u64>(), FRAME_BYTES + len as usize);
+
         // Marks and their padding may be in between.
         let earliest = from.position + payload + (before.len() * FRAME_BYTES) as u64;
         let bytes = self

@@ -160,6 +160,7 @@ impl<D: Disk> Log<D> {
         {
             return Ok(Walk::new(segment, at, chunk_bytes));
         }
+
         let from = self.with_index(segment, |points| {
             points[points.partition_point(|it| it.offset <= offset) - 1]
         })?;
@@ -214,12 +215,14 @@ impl<D: Disk> Log<D> {
             return Err(damage.into());
         }
         let file = segment.index_file();
+
         // The segment has all that an index says, so even an index that the disk cannot read is no
         // loss.
         let bytes = self.io.read(&file, 0, segment.end.position + SECTOR_BYTES).ok().flatten();
         if let Some(points) = bytes.and_then(|bytes| segment.indexed(&bytes)) {
             return Ok(points.into());
         }
+
         tracing::warn!("{file}: found no whole index of its segment; it is rebuilt");
         let scan = walk::scan(&mut self.io, segment)?;
         // The index of a damaged file would stay after an operator has restored the file.

@@ -109,15 +109,18 @@ impl<D: Disk> Log<D> {
             &mut self.io,
             Segment { end: Point { position, ..segment.end }, ..segment },
         )?;
+
         // The records before the lowest one no longer count.
         scan.damage.retain(|damage| damage.records.end > self.state.lowest);
         if let Some(damage) = walk::check_header(&mut self.io, segment)? {
             scan.damage.insert(0, damage);
         }
+
         if scan.end.offset < segment.end.offset {
             scan.damage.push(walk::diagnose(&mut self.io, segment, scan.end, segment.end.offset)?);
             scan.end = segment.end;
         }
+
         if scan.durable.offset < segment.end.offset {
             scan.durable = segment.end;
         }
@@ -141,6 +144,7 @@ impl<D: Disk> Log<D> {
                 moved => moved,
             };
         }
+
         if !scan.damage.is_empty() {
             return self.seal(durable, None);
         }
@@ -149,6 +153,7 @@ impl<D: Disk> Log<D> {
             self.io.truncate(&file, end)?;
         }
         self.write_mark(durable);
+
         // An earlier start may have cut the file without a sync. The torn records must not come
         // back after new ones.
         self.io.sync(&file)
@@ -164,6 +169,7 @@ impl<D: Disk> Log<D> {
         // The number is used up first, so that the next start takes an unfinished copy for a
         // leftover.
         self.commit(State { number: number + 1, ..self.state.clone() })?;
+
         let from = next_sector(durable.end.position) + MARK_BYTES as u64;
         let to = SECTOR_BYTES + MARK_BYTES as u64;
         let copy = Segment {
@@ -183,17 +189,20 @@ impl<D: Disk> Log<D> {
                 self.io.write(&file, at - from + to, bytes)
             })
         });
+
         copied.inspect_err(|_| _ = self.io.remove(&file))?;
         self.io
             .sync(&file)
             .and_then(|()| self.io.sync_folder())
             .map_err(|error| self.fail(error))?;
+
         let scan = walk::scan(&mut self.io, copy)?;
         if scan.end != copy.end {
             return Err(
                 Damage::new(&source, from, start.offset..end.offset, DamageKind::Flipped).into()
             );
         }
+
         self.seal(durable, Some(copy))?;
         self.points = scan.points;
         self.write_mark(copy);
@@ -241,6 +250,7 @@ fn read_or_create<D: Disk>(
         Some(found) => return Ok(found),
         None => {}
     }
+
     for (file, _) in io.list()? {
         if format::number_of(&file).is_some() {
             return Err(StateFiles::missing().into());

@@ -40,10 +40,12 @@ impl<D: Disk> Log<D> {
         if next == self.next() {
             return Ok(());
         }
+
         let (end, open) = (self.point(next)?, self.open_segment());
         let mut state =
             State { is_open: false, noted: self.state.noted.min(next), ..self.state.clone() };
         state.segments.retain(|segment| segment.start.offset.max(state.lowest) < next);
+
         let cut = state.segments.last_mut().filter(|last| last.end.offset > next).map(|last| {
             last.end = end;
             *last
@@ -51,6 +53,7 @@ impl<D: Disk> Log<D> {
         self.commit(state)?;
         self.indexes.clear();
         let Some(cut) = cut else { return Ok(()) };
+
         if open.is_some_and(|open| open.number == cut.number) {
             self.write_index(cut, &self.points.clone())?;
         }

@@ -75,6 +75,7 @@ impl State {
                 end: Point::get(&mut rest)?,
             })
         };
+
         let segments = (0..count).map(segment).collect::<Option<_>>()?;
         let (is_open, is_removed, note) =
             (flags & 1 != 0, flags & 2 != 0, Bytes::copy_from_slice(rest));
@@ -109,11 +110,13 @@ impl StateFiles {
                 bytes.and_then(|bytes| State::decode(&bytes)),
             ));
         }
+
         // The file that was written last may be in the page cache only, so it is written first
         // again. So is a torn one.
         found.sort_by_key(|(_, _, state)| {
             std::cmp::Reverse(state.as_ref().map_or(u64::MAX, |(turn, _)| *turn))
         });
+
         let mut states = found.iter().filter_map(|(_, _, state)| state.as_ref());
         let Some((turn, state)) = states.next() else {
             let damaged = found.iter().find(|(_, room, _)| room.is_some());
@@ -124,6 +127,7 @@ impl StateFiles {
         if states.any(|(_, other)| other.log != state.log) {
             return Err(Damage::new(&NAMES.join(" or "), 0, 0..0, DamageKind::Foreign).into());
         }
+
         let files = Self {
             files: [0, 1].map(|at| found[at].0.clone()),
             room: [0, 1].map(|at| found[at].1),

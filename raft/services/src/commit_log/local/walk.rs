@@ -107,6 +107,7 @@ impl Walk {
             (self.durable, position) = (self.at, sector + MARK_BYTES as u64);
         }
         let Some((tag_len, len)) = lengths else { return Ok(None) };
+
         let frame_len = FRAME_BYTES + tag_len + len;
         let (end, checks) = (position + frame_len as u64, self.checks);
         if end > segment.end.position
@@ -117,6 +118,7 @@ impl Walk {
         {
             return Ok(None);
         }
+
         self.at = Point { offset: offset + 1, position: end, payload: payload + len as u64 };
         let end = to_usize(end - self.buffered);
         Ok(Some((tag_len, end - len..end)))

@@ -128,6 +128,7 @@ impl Ledger {
                 note.name
             )));
         }
+
         let mut from = noted.max(log.lowest());
         while from < log.next() && !mutant!(ReplicatorForgetsItsTail) {
             from = match log.read_batch(from, BATCH_RECORDS, BATCH_BYTES) {
@@ -141,6 +142,7 @@ impl Ledger {
                 }
             };
         }
+
         let mut ledger = Self { log, note, next: (origin, 0), unnoted_bytes: 0 };
         ledger.write_note()?;
         Ok(ledger)

@@ -115,6 +115,7 @@ impl<E: Env> Replicator<E> {
                 "found {address:?}, expected a host and a port such as 10.0.0.4:7000"
             )));
         }
+
         self.0
             .shared
             .with(move |ledger| {
@@ -152,6 +153,7 @@ impl<E: Env> Replicator<E> {
                 trouble: lag.err(),
             }
         };
+
         Ok(self
             .0
             .shared

@@ -205,6 +205,7 @@ impl<E: Env> Shared<E> {
                     () = env.sleep_until(env.now().plus_ns(IDLE_NS)) => {}
                 }
             }
+
             let batch = if name == self.name {
                 self.with(move |ledger| ledger.serve(cursor))
                     .await

@@ -67,6 +67,7 @@ pub(super) async fn receive<T: DeserializeOwned, E: Env>(
     if !head.starts_with(MAGIC) {
         return Err(format!("found `{}`, expected a replicator's message", head.escape_ascii()));
     }
+
     let [.., a, b, c, d] = head;
     let (mut block, len) = (head.to_vec(), u32::from_le_bytes([a, b, c, d]) as usize);
     if len as u64 > bytes_max {
@@ -74,6 +75,7 @@ pub(super) async fn receive<T: DeserializeOwned, E: Env>(
             "found a message of {len} bytes, expected at most {bytes_max}; see `record_bytes_max`"
         ));
     }
+
     for begin in (HEAD_BYTES..len).step_by(STEP_BYTES) {
         block.resize(len.min(begin + STEP_BYTES), 0);
         in_time(env, connection.read_exact(&mut block[begin..])).await?;

@@ -37,6 +37,7 @@ impl<T: Object, E: Env> Table<T, E> {
                 when: Vec::new(),
                 rivals: Rivals::Indexed,
             };
+
             match if write.actions.is_empty() {
                 Ok(found.revision)
             } else {

@@ -147,6 +147,7 @@ impl Write {
             };
             txn.when.extend(new.keys().map(unchanged));
         }
+
         if !mutant!(CommitIgnoresItsCondition) {
             txn.when.extend(self.when.iter().cloned());
         }
@@ -193,6 +194,7 @@ impl Write {
                 action.list.iter().filter(|key| is_entry(key)).map(|key| (key, &action.id)),
             );
         }
+
         if !mutant!(UpdateKeepsOldEntries) {
             txn.then
                 .extend(before.keys().filter(|key| !afterwards.contains_key(key)).map(Op::delete));
@@ -221,6 +223,7 @@ impl Write {
                 return Err(action.taken(claim, rival.id.clone()));
             }
         }
+
         claims.retain(|key, (action, _)| before.get(*key) != Some(&&action.id));
         for (action, claim) in claims.values() {
             let mut entries = present

@@ -227,6 +227,7 @@ impl<T: Object, E: Env> Table<T, E> {
                 known,
             });
         }
+
         let entries = self
             .0
             .range(Range {
@@ -234,6 +235,7 @@ impl<T: Object, E: Env> Table<T, E> {
                 ..Range::new(Keys::prefix(entry_key(T::TABLE, index, value, "")))
             })
             .await?;
+
         let key =
             |entry: &Item| Keys::One(object_key(T::TABLE, &String::from_utf8_lossy(&entry.value)));
         let keys = Vec::from_iter(entries.items.iter().map(key));

@@ -39,6 +39,7 @@ impl<E: Env> Store<E> {
         if table.contains('\0') {
             return self.scan(index, objects, revision).await;
         }
+
         loop {
             let found = match self
                 .read(Command::Unindexed { index: index.clone(), keys: keys.clone(), revision })
@@ -51,6 +52,7 @@ impl<E: Env> Store<E> {
                 }
                 Err(error) => return Err(error),
             };
+
             items.extend(
                 self.get_all(&Vec::from_iter(found.iter().cloned().map(Keys::One)), Some(revision))
                     .await?

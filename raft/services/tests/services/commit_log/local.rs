@@ -110,6 +110,7 @@ fn a_cut_missing_or_foreign_segment_is_named_and_nothing_is_changed() {
         );
         fs::write(segment, whole).unwrap();
     }
+
     assert!(
         Log::open(&path)
             .unwrap()

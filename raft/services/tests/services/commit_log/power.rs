@@ -122,10 +122,12 @@ proptest! {
                         (Log::open_on(disk.clone(), SHORT).unwrap(), Expected::default());
                 }
             }
+
             if !matches!(step, Step::Append(_, false)) {
                 after.durable = after.records.len();
             }
             prop_assert!(after.allows(&content(disk.0.after_power_loss(seed))), "behind {step:?}");
+
             for crashed in disk.crashes(seed) {
                 let recovering = Watched(crashed, Arc::default());
                 let found = content(recovering.clone());
@@ -160,12 +162,14 @@ fn a_member_starts_from_a_whole_checkpoint_and_a_view_outlasts_its_records() {
         for command in [Command::Append(records), Command::Truncate(u64::from(turn) * 4)] {
             machine.apply(&CommitLog::encode(command).unwrap());
         }
+
         if turn % 3 == 2 {
             let mut restored = machine.fresh();
             parts(&machine).iter().for_each(|part| restored.restore(part).unwrap());
             assert_eq!(restored.digest(), machine.digest());
             machine = restored;
         }
+
         machine.persist(&|| vec![turn]);
         assert_eq!(parts(&view), before.1);
         let after = (Some(Bytes::from(vec![turn])), parts(&machine));
@@ -182,6 +186,7 @@ fn a_member_starts_from_a_whole_checkpoint_and_a_view_outlasts_its_records() {
         assert!((0..20).all(|seed| start(disk.0.after_power_loss(seed)) == after), "turn {turn}");
         before = after;
     }
+
     machine.persist(&Vec::new);
     let Ok(DiskReply::Files(files)) = disk.clone().execute(&DiskOp::List) else {
         panic!("it has files")

@@ -50,6 +50,7 @@ async fn servers_that_follow_each_other_copy_each_record_once_through_power_loss
         }
         servers.push(server);
     }
+
     for turn in 0..60 {
         for (name, server) in names.iter().zip(&servers) {
             server.append(format!("{name}{turn}")).await.unwrap();
@@ -62,6 +63,7 @@ async fn servers_that_follow_each_other_copy_each_record_once_through_power_loss
             servers[at] = start(&network, names[at], &volumes[at]).await;
         }
     }
+
     for server in &servers {
         until(async || server.sources().await.unwrap().iter().all(|source| source.offset >= 180))
             .await;

@@ -71,6 +71,7 @@ async fn a_newly_unique_index_refuses_older_values_and_names_duplicates() {
             matches!(buoys.create(&new(4, bay)).await, Err(Error::Taken { by, .. }) if by == holder)
         );
     }
+
     assert!(
         matches!(buoys.build_indexes().await, Err(Error::Taken { value, .. }) if value == "east")
     );

@@ -57,6 +57,7 @@ async fn a_range_that_is_longer_than_an_answer_comes_whole() {
     for last in 0..10 {
         store.put(longest(last), bytes(VALUE_BYTES_MAX)).await.unwrap();
     }
+
     let lasts = async |range: Range| {
         let found = store.range(range).await.unwrap();
         (Vec::from_iter(found.items.iter().map(|item| *item.key.last().unwrap())), found.more)
@@ -66,6 +67,7 @@ async fn a_range_that_is_longer_than_an_answer_comes_whole() {
         lasts(Range::new(Keys::prefix("x")).reversed().limit(9)).await,
         (Vec::from_iter((1..10).rev()), true)
     );
+
     let refused = store.txn(Txn::new().then(Op::delete(Keys::all())).with_previous()).await;
     assert!(matches!(refused, Err(Error::TooLarge { part: Part::Answer, .. })), "{refused:?}");
     assert_eq!(store.delete(Keys::all()).await, Ok(10));
@@ -121,6 +123,7 @@ async fn a_full_store_reads_and_deletes_and_its_history_is_bounded() {
     store.configure(Settings::default().with_quota(1_000).with_history(5, 10_000)).await.unwrap();
     store.put("a", bytes(500)).await.unwrap();
     assert_eq!(store.put("b", bytes(500)).await, Err(Error::Quota { needed: 1_514, quota: 1_000 }));
+
     for _ in 0..20 {
         store.put("a", bytes(500)).await.unwrap();
     }
@@ -129,6 +132,7 @@ async fn a_full_store_reads_and_deletes_and_its_history_is_bounded() {
         (usage.revision, usage.oldest, usage.bytes, usage.history_bytes),
         (Revision(22), Revision(17), 757, 6 * 757)
     );
+
     store.configure(usage.settings.with_history(5, 2_000)).await.unwrap();
     assert_eq!(
         store.usage().await.map(|usage| (usage.oldest, usage.history_bytes)),

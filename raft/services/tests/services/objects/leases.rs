@@ -36,6 +36,7 @@ async fn a_lease_ends_after_its_last_renewal_although_the_leader_changes() {
             cluster.start(leader).await;
         }
     };
+
     let (ended, ()) = tokio::join!(ended, renewals);
     assert!(Duration::from_nanos(ended.0 - sent.0) >= TTL);
     assert_eq!(store.renew(lease).await, Err(Error::NoLease(lease)));

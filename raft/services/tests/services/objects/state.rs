@@ -107,6 +107,7 @@ fn each_restore_of_one_backup_has_its_own_numbers() {
         );
         usage.revision.0
     };
+
     assert_eq!(
         [restored(&[(7, 5)]), restored(&[(8, 6)]), restored(&[(7, 5), (7, 5)])],
         [5_000_000, 6_000_000, 5_000_000]

@@ -145,6 +145,7 @@ async fn updates_at_the_same_time_lose_nothing() {
             }
         })
     };
+
     let adders = Vec::from_iter((0..12).map(add));
     tokio::task::yield_now().await;
     counters.create(&Counter(0)).await.unwrap();

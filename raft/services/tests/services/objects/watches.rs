@@ -34,6 +34,7 @@ async fn a_watch_misses_nothing_while_each_member_restarts_and_gets_a_snapshot()
         }
         cluster.start(leader).await;
     }
+
     reader.await.unwrap();
     for at in 0..3 {
         follow(cluster.at(at).watch(Keys::between("a", "c"), Revision(2))).await;
@@ -82,6 +83,7 @@ async fn a_revision_that_is_longer_than_many_pages_comes_whole() {
             .await
             .unwrap();
     }
+
     store.delete(Keys::all()).await.unwrap();
     store.put(key(1), "again").await.unwrap();
     // The pages of these end in the middle of the revision, with and without events after that.
@@ -111,6 +113,7 @@ async fn thousands_of_watches_of_one_client_all_get_their_events() {
             .await
             .unwrap();
     }
+
     for (number, watch) in watches.iter_mut().enumerate() {
         assert_eq!(next(watch).await, format!("{}: {}=", 2 + number % 1_500 / 750, number % 1_500));
     }
@@ -128,12 +131,14 @@ async fn a_deletion_that_is_larger_than_the_history_ends_only_its_own_watches() 
     for folder in ["a", "z"] {
         store.txn((0..1_000).map(|at| key(folder, at)).fold(Txn::new(), Txn::then)).await.unwrap();
     }
+
     let from = store.put("m", "before").await.unwrap();
     store
         .txn(Txn::new().then(Op::delete(Keys::prefix("a"))).then(Op::delete(Keys::prefix("z"))))
         .await
         .unwrap();
     assert_eq!(store.put("m", "after").await, store.usage().await.map(|usage| usage.oldest));
+
     let mut watch = store.watch(Keys::prefix("m"), from);
     assert_eq!([next(&mut watch).await, next(&mut watch).await], ["4: m=before", "6: m=after"]);
     for keys in ["z/777".into(), Keys::prefix("a/9"), Keys::all()] {

@@ -183,6 +183,7 @@ pub fn restore(
             files.folder().display()
         )));
     }
+
     let env = Native::without_disk();
     let restored =
         restore_into(&mut backup, ClusterId(draw(&env, 15)), draw_id(&env), boot, &mut |op| {

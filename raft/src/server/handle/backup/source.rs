@@ -196,6 +196,7 @@ impl<E: Env> ClusterClient<E> {
                     timeout.work(env.now());
                 }
             }
+
             if timeout.left_ns(env.now()) == 0 {
                 let idle = |status| {
                     Failure::Address(format!(

@@ -184,6 +184,7 @@ impl<'a> Round<'a> {
         if !self.is_listed() && !self.seen.is_empty() {
             return Err("the list does not reach this node, so it bootstraps no cluster".to_owned());
         }
+
         match (self.expected, self.seen.iter().find(|seen| self.is_open(seen))) {
             (Some(expected), _) if nodes.len() < expected && !mutant!(BootstrapBeforeAllAnswer) => {
                 Err(format!(

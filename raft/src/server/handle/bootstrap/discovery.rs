@@ -148,6 +148,7 @@ impl<E: Env> Search<'_, E> {
                 Some(known) => self.resume(round, known).await,
                 None => self.begin(round).await,
             };
+
             match attempt {
                 Ok((record, address)) if mutant!(RestartSkipsBootstrapWait) && known.is_some() => {
                     return Ok(Outcome { voters: 0, record, address, seen });
@@ -234,6 +235,7 @@ impl<E: Env> Search<'_, E> {
                 &sides,
             )));
         }
+
         // A node that works already is compared with this one after the boot.
         let starting = round.others().filter(|(seen, _)| {
             !seen.status().is_ok_and(|it| it.role.is_some() || it.halted.is_some())
@@ -241,6 +243,7 @@ impl<E: Env> Search<'_, E> {
         let mut rivals = starting.filter_map(|(seen, card)| {
             Some((&seen.address, card.cluster.filter(|it| *it != record.cluster)?))
         });
+
         if let Some((address, other)) =
             rivals.next().filter(|_| *is_new_cluster && !mutant!(RestoresSplitCluster))
         {
@@ -251,6 +254,7 @@ impl<E: Env> Search<'_, E> {
                 record.cluster
             )));
         }
+
         if *has_met_copy {
             if round.silent().next().is_some()
                 || round.expected.is_some_and(|nodes| round.nodes().len() < nodes)
@@ -276,6 +280,7 @@ impl<E: Env> Search<'_, E> {
         let before = lock(&self.responder.answer).told.bootstrappers;
         lock(&self.responder.answer).told.bootstrappers =
             round.bootstrappers_to_announce(before).filter(|_| is_ready);
+
         let (calls, has_no_list) = (lock(&self.responder.calls).clone(), round.seen.is_empty());
         let former = calls.member.filter(|(_, has_same_list)| {
             mutant!(JoinAnyCaller)
@@ -288,6 +293,7 @@ impl<E: Env> Search<'_, E> {
             .or(former.map(|(member, _)| member));
         let mut seen = self.ask(caller.and_then(|caller| caller.address).as_slice(), false).await;
         seen.extend(round.others().map(|(seen, _)| seen.clone()));
+
         let result = match self.find_member(&seen).await {
             Ok(Some(record)) => self.own_address(round, true).map(|address| (record, address)),
             Ok(None) => self.found(round).await,
@@ -327,11 +333,13 @@ impl<E: Env> Search<'_, E> {
         else {
             return Ok(None);
         };
+
         // A folder that took the id of a cluster without a quorum would stand in the way of that
         // cluster's revival.
         let client = ClusterClient::of_sightings(self.env, seen, ClusterPin::of_member(self.scale))
             .map_err(wait)?;
         let left = Duration::from_nanos(self.until.0.saturating_sub(self.env.now().0));
+
         // A leader applies no barrier while it encodes its state. The join waits for that.
         let is_busy = answers.iter().any(|(_, status)| status.is_leader() && is_at_work(status));
         if !is_busy
@@ -345,18 +353,22 @@ impl<E: Env> Search<'_, E> {
                 status.cluster
             )));
         }
+
         if status.member(self.me()).is_some() {
             lock(&self.responder.answer).node = draw_id(self.env);
             return Ok(None);
         }
+
         let voters = status.members.iter().filter(|member| member.kind != Kind::Learner);
         let Ok(first) = Configuration::of_voters(voters.map(|member| member.id)) else {
             return Ok(None);
         };
+
         let mut peers = BTreeMap::from_iter(
             status.members.iter().filter_map(|member| Some((member.id, member.address.clone()?))),
         );
         peers.entry(status.id).or_insert_with(|| reached.to_owned());
+
         let origin = answers
             .iter()
             .filter(|(_, other)| cluster_pin::is_working(other))
@@ -414,6 +426,7 @@ impl<E: Env> Search<'_, E> {
                     .to_owned(),
             ));
         }
+
         let bootstrappers =
             self.check_calls(round).and_then(|()| round.bootstrappers()).map_err(wait)?;
         let address = self.own_address(round, !round.is_alone())?;
@@ -422,6 +435,7 @@ impl<E: Env> Search<'_, E> {
                        `join_within` must be longer";
             return Err(wait(why.to_owned()));
         }
+
         self.no_bootstrap
             .clone()
             .map_or_else(|| round.bootstraps().map_err(wait), |reason| Err(refuse(reason)))?;
@@ -430,6 +444,7 @@ impl<E: Env> Search<'_, E> {
             self.settings.cluster.unwrap_or_else(|| ClusterId(draw(self.env, DRAWN_DIGITS))),
         );
         lock(&self.responder.answer).cluster = Some(cluster);
+
         let seen = self.ask(&self.settings.list, true).await;
         let again = self.round(&seen);
         if again.bootstrappers() == Ok(bootstrappers)

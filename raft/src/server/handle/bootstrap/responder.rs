@@ -55,6 +55,7 @@ impl Responder {
         let (tasks, places) = (Tasks::new(env.clone()), Arc::new(Semaphore::new(QUESTIONS_MAX)));
         let scale = Scale(lock(&self.answer).told.election_timeout_ns.unwrap_or(0));
         let mut work = std::pin::pin!(work);
+
         // Kept until this future ends or is dropped, which aborts the answers in flight.
         let mut in_flight = VecDeque::new();
         loop {
@@ -69,6 +70,7 @@ impl Responder {
                 env.sleep_until(env.now().plus_ns(TIMEOUT_NS / 100)).await;
                 continue;
             };
+
             let (this, env) = (Arc::clone(self), env.clone());
             in_flight.push_front(tasks.spawn_owned(async move {
                 crate::server::env::tasks::within(
@@ -90,6 +92,7 @@ impl Responder {
         if env.role(&stream) != Role::Client {
             self.note(&hello, receiver.abilities(), &told);
         }
+
         // A member would take an answer for the beginning of a connection.
         if hello.from.is_none() {
             let (from, boot) =

@@ -78,6 +78,7 @@ async fn act_on<E: Env>(inner: &Inner<E>, seen: &[Sighting]) {
         }
         return;
     }
+
     members_among(&own, seen)
         .filter(|(node, _)| !is_reached(&own, *node))
         .for_each(|(node, address)| inner.learn_address(node, address));
@@ -106,6 +107,7 @@ pub(in crate::server::handle) fn objection(own: &Status, seen: &[Sighting]) -> O
             && theirs.last_index < own.last_index
             && own.member(theirs.id).is_none()
     };
+
     let is_confirmed = seen.iter().flat_map(|seen| &seen.card).any(|card| {
         card.cluster == Some(own.cluster) && card.node != own.id && own.member(card.node).is_some()
     }) || members_among(own, seen).next().is_some();

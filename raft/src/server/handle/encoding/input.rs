@@ -114,6 +114,7 @@ impl<'de> Input<'de> {
             (_, cbor::INDEFINITE) => None,
             _ => return Err(malformed()),
         };
+
         let len = number.map(|len| usize::try_from(len).unwrap_or(usize::MAX));
         Ok(match (first & !31, number) {
             (cbor::BYTES, _) => Head::Bytes(len),

@@ -160,6 +160,7 @@ fn choose(
     if first == Some(original) || mutant!(NestedOptionLost) && first.is_some() {
         return Ok(());
     }
+
     let is_whole = |copy: &Summary| copy.fragile == original.fragile;
     match (first, trial(Style::Second)) {
         // The type itself changes on reading. If it does so at random, two different copies say

@@ -249,6 +249,7 @@ impl<'de> Deserializer<'de> for &mut Reader<'de> {
             self.input = Input(rest);
             return visitor.visit_string(text);
         }
+
         let mut ahead = self.input;
         match ahead.head()? {
             Head::Positive(_) => self.deserialize_u64(visitor),

@@ -40,6 +40,7 @@ pub(super) async fn watch<E: Env>(inner: &Inner<E>) {
             ProblemKind::Certificate,
             inner.env.certificate_problem().await.filter(|_| !mutant!(ExpiryUnreported)),
         );
+
         let snapshots = inner.running().map(|shared| shared.snapshots_under_way()).ok();
         let status = inner.status();
         if rounds.next() == Some(0) {
@@ -49,6 +50,7 @@ pub(super) async fn watch<E: Env>(inner: &Inner<E>) {
                 lags.look(&status, snapshots.as_deref().unwrap_or_default()),
             );
         }
+
         #[cfg(feature = "metrics")]
         figures.publish(&inner.status(), &inner.stats());
         match (status.role, snapshots) {
@@ -89,6 +91,7 @@ impl Lags {
                 snapshot_bytes,
             })
         };
+
         let (Status { id, applied_index, commit_index, last_index, .. }, mut lines) =
             (status, Vec::new());
         // A leader whose disk hangs steps down, unless it is the only voter. That one just commits
@@ -102,6 +105,7 @@ impl Lags {
                  look for a slow or blocked command or read, and at its disk"
             ));
         }
+
         // A member that cannot be reached is reported as that.
         let reached =
             status.members.iter().filter(|member| member.breaker == Some(Breaker::Closed));

@@ -51,6 +51,7 @@ fn publish_own(status: &Status, stats: &Stats) {
         ("squall_version", status.version.unwrap_or_default().into()),
         ("squall_cluster_version", status.cluster_version.unwrap_or_default().into()),
     ];
+
     gauges
         .into_iter()
         .for_each(|(name, value)| gauge!(name, "node" => node.clone()).set(value as f64));
@@ -62,6 +63,7 @@ fn publish_own(status: &Status, stats: &Stats) {
         ("squall_refused_connections_total", stats.strangers_refused + stats.malformed),
         ("squall_dropped_messages_total", stats.dropped_full + stats.dropped_open),
     ];
+
     counters
         .into_iter()
         .for_each(|(name, value)| counter!(name, "node" => node.clone()).absolute(value));

@@ -109,6 +109,7 @@ impl Maintenance {
             &Question::of_member(inner.scale),
         )
         .await;
+
         for (address, theirs) in probe::answers(&seen) {
             if theirs.id == own.id || !are_kin(own, theirs) {
                 continue;
@@ -128,6 +129,7 @@ impl Maintenance {
                     .for_each(|(member, address)| inner.client.know(member, address));
             }
         }
+
         let has_new_leader = |theirs: &Status| {
             are_kin(own, theirs) && theirs.leader.is_some_and(|id| own.member(id).is_none())
         };

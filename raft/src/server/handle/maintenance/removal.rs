@@ -27,6 +27,7 @@ impl<E: Env> Inner<E> {
         if !self.has_joined() || self.hub.is_removed() || peer.member(self.id).is_some() {
             return;
         }
+
         // The status is the older answer, so an entry up to its commit index cannot have been
         // replaced in between.
         let options = Options::new(peer.cluster, peer.id, address);
@@ -38,6 +39,7 @@ impl<E: Env> Inner<E> {
             return;
         };
         let Ok(shared) = self.running() else { return };
+
         let is_proved = shared.has_core_that(&|core| {
             let (own_since, own) = core.present_members();
             // A crash may have taken the entry that added it. A peer that lacks this entry, too,
@@ -52,6 +54,7 @@ impl<E: Env> Inner<E> {
             (was_added || has_all && !mutant!(BatchedRemovalMissed))
                 && proves_removal(self.id, own_since, peer, since, &members)
         });
+
         if is_proved && !mutant!(RemovalOnlyFromLog) {
             log_removal(self.id, since);
             self.hub.note_removal();

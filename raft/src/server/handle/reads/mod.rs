@@ -194,6 +194,7 @@ impl<E: Env> Untyped<E> {
                     Request::FollowerQuery { query: Bytes::new() }
                 }
             };
+
             if self.confirm(request).await?.is_ok() {
                 return Ok(());
             }

@@ -27,6 +27,7 @@ impl<E: Env> Untyped<E> {
         else {
             return Ok(());
         };
+
         // Another member proves that an earlier start has got further.
         if awaits.load(Ordering::Acquire) && self.inner.status().members.len() == 1 {
             self.within(Duration::from_nanos(within_ns)).announce_epoch().await.map_err(
@@ -55,6 +56,7 @@ impl<E: Env> Untyped<E> {
         let Ok(Some(command)) = made.downcast::<Option<Bytes>>().map(|command| *command) else {
             return Ok(());
         };
+
         env.submits(&command);
         loop {
             match self.client.command(command.clone()).await {

@@ -120,6 +120,7 @@ impl<E: Env> Untyped<E> {
                 }
                 Err(why) => hasty.examine(why, &mut seen).await,
             };
+
             let (status, now) = (self.inner.status(), env.now());
             // A node that has caught up makes no progress by following the writes of clients.
             if matches!(why, Wait::Behind | Wait::NotAdded) {
@@ -128,6 +129,7 @@ impl<E: Env> Untyped<E> {
                     (status.applied_index, status.snapshot_bytes_done, seen.prepared_bytes),
                 );
             }
+
             if is_worth_waiting {
                 timeout.work(now);
             }
@@ -140,6 +142,7 @@ impl<E: Env> Untyped<E> {
                     "node {id} has not joined cluster {cluster} in time: {why}"
                 )));
             }
+
             if now >= told_at.plus_ns(nanos(STEP)) {
                 tracing::info!(
                     target: "squall", node = status.id.0, "still joins: {why}; {status}"
@@ -190,12 +193,14 @@ impl<E: Env> Untyped<E> {
             self.inner.status().member(me).ok_or(Wait::NotAdded)?;
             return self.catch_up_with_leader().await;
         }
+
         if client.members().await?.iter().all(|member| member.id != me) {
             if seen.was_member {
                 return Err(Failure::Removed.into());
             }
             client.change(Change::default().learner(me).at(me, &self.inner.address)).await?;
         }
+
         seen.was_member = true;
         self.catch_up_with_leader().await?;
         self.take_place(join, seen).await?;
@@ -222,6 +227,7 @@ impl<E: Env> Untyped<E> {
         if members.is_joint() {
             return Err(Failure::Change(ChangeError::UnderWay).into());
         }
+
         let (leader, absent) = self.find_absent(join, &members, seen).await?;
         let gets_vote = join.role == Role::Voter && !members.is_voter(me);
         let is_missed =
@@ -237,6 +243,7 @@ impl<E: Env> Untyped<E> {
         if !gets_vote && leaving.is_empty() && members.address(me) == Some(&self.inner.address) {
             return Ok(());
         }
+
         // An earlier attempt may still give this node its vote. It must not remove a second voter
         // then.
         let change = leaving
@@ -263,6 +270,7 @@ impl<E: Env> Untyped<E> {
         let leader = self.client.status_of_leader(self.client.deadline()).await?;
         seen.caught_up.take_if(|(term, _)| *term != leader.term);
         let (_, since) = *seen.caught_up.get_or_insert((leader.term, env.now()));
+
         // The leader measures the silence, and its clock may be slower.
         let recently =
             Duration::from_nanos(asked_at.0.saturating_sub(since.0) / 2).min(join.silence);
@@ -275,6 +283,7 @@ impl<E: Env> Untyped<E> {
                 }
                 continue;
             };
+
             let at_its_address = match &member.address {
                 _ if is_here => Occupant::Joiner,
                 Some(address) if silent_for >= join.silence => {

@@ -228,6 +228,7 @@ impl Settings {
         let named = [("listen", &listen)]
             .into_iter()
             .chain(self.advertise.iter().map(|address| ("advertise", address)));
+
         for (setting, address) in named.chain(self.list.iter().map(|address| ("join", address))) {
             let is_nowhere = setting == "advertise"
                 && address.parse().is_ok_and(|at: SocketAddr| at.ip().is_unspecified());
@@ -238,6 +239,7 @@ impl Settings {
                 )));
             }
         }
+
         let most = if self.list.is_empty() { 1 } else { MEMBERS_MAX };
         if let Some(nodes) = self.expected.filter(|nodes| !(1..=most).contains(nodes)) {
             return Err(BuildError::Settings(format!(
@@ -254,6 +256,7 @@ impl Settings {
                 "snapshot_interval: found 0, expected a time".to_owned(),
             ));
         }
+
         let (config, limits) = self
             .for_engine(&Record::of_bootstrapper(ClusterId(1), NodeId(1), String::new()), false);
         Ok(limits.validate_with(&config)?)
@@ -335,6 +338,7 @@ impl Settings {
                 )));
             }
         };
+
         let found = match self.cluster {
             Some(cluster) if cluster != record.cluster => {
                 format!(
@@ -373,6 +377,7 @@ async fn prepare<E: Env>(
         election_timeout_ns: scale.to_tell(),
         ..told
     };
+
     let responder =
         Responder::new(Card { cluster, node, told, ..Card::default() }, settings.cluster);
     let known = known.map(|record| Known {
@@ -402,6 +407,7 @@ async fn prepare<E: Env>(
         // One question must not outlast a limit that the user has set.
         scale: scale.min(Scale(within_ns)),
     };
+
     let work = async {
         let mut outcome = search.run(known.as_ref()).await?;
         let record = &mut outcome.record;
@@ -578,11 +584,13 @@ async fn take_part<E: Env>(
         Err(Failure::Removed) => return Err(BuildError::Removed),
         _ => raft.client.follow(&raft.inner.status()),
     }
+
     let status = raft.inner.status();
     if let Some(objection) = split_detection::objection(&status, seen) {
         drop(raft.shutdown().await);
         return Err(BuildError::Contradiction(objection));
     }
+
     split_detection::members_among(&status, seen)
         .for_each(|(node, address)| raft.inner.learn_address(node, address));
     survey::begin(Arc::clone(&raft.inner)).await;

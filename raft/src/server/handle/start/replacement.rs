@@ -70,9 +70,11 @@ impl Joiner {
         {
             return Err(*recent);
         }
+
         let (learners, voters): (Vec<_>, Vec<_>) =
             absent.iter().partition(|member| member.kind == Kind::Learner);
         let voter = if self.gets_vote { self.predecessor(&voters)? } else { None };
+
         // Earlier machines may have failed to fill this place, and each has left a learner.
         let is_new_machine = voter.is_some_and(|voter| !is_former(&voter));
         let leaves = |learner: &&Absent| {

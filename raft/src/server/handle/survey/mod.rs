@@ -71,6 +71,7 @@ pub(super) async fn begin<E: Env>(inner: Arc<Inner<E>>) {
         Ok(DiskReply::Bytes(bytes)) => Level::decode(&bytes),
         _ => None,
     };
+
     lock(&board.facts).agreed = Some(stored.unwrap_or(Level::FIRST).min(board.own));
     let survey = Survey { inner, board, heard: Mutex::default() };
     env.spawn(async move {
@@ -107,12 +108,14 @@ impl<E: Env> Survey<E> {
             let own = inner.status();
             let (heard, mut told) =
                 peers.ask(&inner.env, &own, board.used().version, inner.scale).await;
+
             // A member that catches up goes through the members of the past. One that has joined
             // and is alone has all entries.
             let has_all = leader(&own, &heard).map_or(
                 inner.has_joined() && told.is_empty() && own.member(own.id).is_some(),
                 |leader| leader.members.iter().all(|member| own.member(member.id).is_some()),
             );
+
             for lost in leader(&own, &heard)
                 .into_iter()
                 .flat_map(|leader| lost_learners(leader, &heard, long_silence(inner.scale)))
@@ -122,6 +125,7 @@ impl<E: Env> Survey<E> {
                 peers.forget_level(lost);
                 told.retain(|other| other.id != lost);
             }
+
             let level = agree(board.level(), board.own, &told, has_all);
             let wanted = {
                 let facts = &mut *lock(&board.facts);
@@ -136,6 +140,7 @@ impl<E: Env> Survey<E> {
                          snapshots wait: {obstacles}"
                     )
                 });
+
             self.note(ProblemKind::Upgrade, problem.filter(|_| !mutant!(UpgradeUnreported)));
             *lock(&self.heard) = heard;
             inner.pause(HURRIED_NS).await;
@@ -175,11 +180,13 @@ impl<E: Env> Survey<E> {
             self.finish_sample().await;
             let (mut own, heard) = (inner.status(), lock(&self.heard).clone());
             let has_rested = inner.env.now() >= lock(&board.facts).rests_until;
+
             // A member that is alone has nobody to compare with.
             own.gossip.compare_at = planner
                 .next(own.applied_index, has_rested)
                 .filter(|_| own.is_leader() && !heard.is_empty());
             lock(&board.facts).compare_at = own.gossip.compare_at;
+
             let at = leader(&own, &heard).and_then(|leader| leader.gossip.compare_at);
             at.filter(|at| ordered.replace(*at) != Some(*at))
                 .into_iter()
@@ -253,6 +260,7 @@ impl<E: Env> Survey<E> {
                 continue;
             }
             let (began, Ok(shared)) = (inner.env.now(), inner.running()) else { return };
+
             if let Reply::NothingNew { .. } = Arc::clone(&shared).call(Request::Snapshot).await {
                 shared.note_problem(ProblemKind::Snapshot, None);
             }

@@ -69,6 +69,7 @@ impl<E: Env> Peers<E> {
             }
             pending.push((member.id, peer, answer));
         }
+
         let (mut statuses, mut told) = (Vec::new(), Vec::new());
         for (id, mut peer, answer) in pending {
             let (status, reads) = answer.await.ok().flatten().unzip();

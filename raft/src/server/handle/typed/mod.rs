@@ -291,6 +291,7 @@ impl<M: Machine> StateMachine for Typed<M> {
                 format!("entry {}: {why}; upgrade this member", at.index),
             )
         });
+
         let (Ok(Decoded { command, level, .. }), true) = (command, self.state().is_some()) else {
             return Bytes::new();
         };
@@ -300,6 +301,7 @@ impl<M: Machine> StateMachine for Typed<M> {
             self.sample(due, LogIndex(at.index.0 - 1));
         }
         self.unchanged_since.set(Some(at.index));
+
         let at =
             at.with_version(if mutant!(OldCommandNewEffect) { M::VERSION } else { level.version });
         let answer = self
@@ -352,6 +354,7 @@ impl<M: Machine> StateMachine for Typed<M> {
         let (mut view, board) = (self.fresh(), &self.shared.board);
         view.digest = self.digest;
         let Some(state) = self.state() else { return view };
+
         // After a refusal the view stays empty, so the node drops the snapshot and keeps its log.
         if self.exports.take() {
             let _encoding = board.encoding();
@@ -391,6 +394,7 @@ impl<M: Machine> StateMachine for Typed<M> {
             .into();
             return Some(Part { bytes, next: cursor(0) });
         };
+
         let offset = usize::from_le_bytes(from.try_into().ok()?);
         if let Some(pieces) = &self.pieces {
             let piece = pieces.encode(offset);
@@ -404,6 +408,7 @@ impl<M: Machine> StateMachine for Typed<M> {
                 next: cursor(offset + 1).filter(|_| has_next),
             });
         }
+
         let part = self.encoded.get(offset..)?.chunks(PART_BYTES).next()?;
         let end = offset + part.len();
         Some(Part {

@@ -48,6 +48,7 @@ pub fn check_log_store<L: LogStore>(
         let records = (kept.end - count..kept.end)
             .map(|index| sample(&format!("{index} of batch {number} "), len))
             .collect();
+
         // States become longer and shorter.
         let batch = LogBatch {
             records,
@@ -57,6 +58,7 @@ pub fn check_log_store<L: LogStore>(
         step(&format!("writing {name}"), || store.write(&batch))?;
         model.write(&batch);
         step(&format!("after {name}"), || model.compare(&mut store))?;
+
         // A truncation and the batch after it also meet in one opening, where a cache may be stale.
         if !name.starts_with("a truncation of") && name != "many records" {
             drop(store);
@@ -86,10 +88,12 @@ impl Model {
         if start == end {
             return Ok(());
         }
+
         let mut next = start;
         while next < end {
             next += self.read(store, next..end, u64::MAX)?;
         }
+
         let middle = start.midpoint(end);
         for (indexes, bytes_max) in [
             (middle..middle + 1, u64::MAX),

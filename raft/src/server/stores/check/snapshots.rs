@@ -74,6 +74,7 @@ impl Model {
             self.0.remove(&last);
             return store.remove(last);
         }
+
         let mut sink = store.create(last)?;
         bytes.chunks(bytes.len() / 3 + 1).try_for_each(|piece| sink.write_all(piece))?;
         // A leader sends one snapshot while it writes the next.
@@ -105,6 +106,7 @@ impl Model {
                 )?;
             }
         }
+
         let all = SCRIPT.iter().map(|(_, _, term, index, _)| LogId::new(*term, *index));
         for last in all.filter(|last| !self.0.contains_key(last)) {
             let found = store.open(last, 0).map(|_| "a snapshot").map_err(|error| error.kind());

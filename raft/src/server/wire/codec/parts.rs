@@ -85,6 +85,7 @@ impl Parts {
             Some(_) if self.rest.is_empty() => return false,
             Some(ordinal) => (Kind::Last, ordinal),
         };
+
         let piece = self.rest.split_to(self.piece_bytes.min(self.rest.len()));
         frame::encode(kind, into, PART_HEADER_LEN + piece.len(), |mut payload| {
             payload.put_u32_le(ordinal);

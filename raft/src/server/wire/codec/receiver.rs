@@ -168,6 +168,7 @@ impl Receiver {
                 expected_kind,
             });
         }
+
         let (found, max) =
             (assembly.bytes.len() as u64 + piece.len() as u64, self.message_bytes_max);
         if found > u64::from(max) {
@@ -178,6 +179,7 @@ impl Receiver {
         if part == Kind::Part {
             return Ok(None);
         }
+
         self.longest = self.longest.max(assembly.bytes.len());
         // The log's cache may keep the bytes, and counts only their length.
         let fit = |bytes: BytesMut| {

@@ -37,6 +37,7 @@ async fn members_replicate_over_tls_and_tcp_under_any_host_name() {
         ports.lock().unwrap().insert(format!("host-{name}"), node.address().parse().unwrap());
         nodes.push(node);
     }
+
     let client = cluster.client(authority.tls("client:shop").over(tcp));
     replicates(&client, &nodes, "short").await;
     replicates(&client, &nodes, &"long".repeat(100_000)).await;
@@ -61,6 +62,7 @@ async fn tls_is_turned_on_node_by_node() {
     for (id, name) in MEMBERS {
         nodes.push(cluster.start(id, network.at(name)).await);
     }
+
     let mut client = cluster.client(network.at("client"));
     replicates(&client, &nodes, "plain").await;
     for mode in [TlsMode::Optional, TlsMode::Required] {
@@ -93,6 +95,7 @@ async fn the_authority_is_replaced_while_the_cluster_runs() {
     for ((id, name), (_, tls)) in MEMBERS.into_iter().zip(&all) {
         nodes.push(cluster.start(id, tls.over(network.at(name))).await);
     }
+
     let (client, both) =
         (cluster.client(all[3].1.over(network.at("client"))), old.pem() + &new.pem());
     for (trusted, issuer) in [(&both, &old), (&both, &new), (&new.pem(), &new)] {

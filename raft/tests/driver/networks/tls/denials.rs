@@ -25,6 +25,7 @@ fn foreign(authority: &Authority, issued: Option<&Issued>) -> Arc<ClientConfig> 
     roots.add(authority.0.der().clone()).expect("an authority");
     #[expect(deprecated, reason = "ring is the only provider here")]
     let provider = Arc::new(rustls::crypto::ring::default_provider());
+
     let builder = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .expect("TLS 1.3");
@@ -32,6 +33,7 @@ fn foreign(authority: &Authority, issued: Option<&Issued>) -> Arc<ClientConfig> 
     let Some(Issued { certificate, key }) = issued else {
         return Arc::new(builder.with_no_client_auth());
     };
+
     let certificate = CertificateDer::from_pem_slice(certificate.as_bytes()).expect("PEM");
     Arc::new(
         builder

@@ -118,6 +118,7 @@ fn a_flipped_bit_in_any_file_is_reported_or_harmless() {
                 }
             }
         }
+
         let least = 625 * flipped_bits(0).len();
         assert!(
             [refused, damaged, whole].iter().all(|count| *count > least),
@@ -234,6 +235,7 @@ fn a_copy_under_another_name_is_refused_or_removed() {
                     &names,
                     &format!("{name} also as {copy}"),
                 ));
+
                 // The copy replaces the original.
                 let mut renamed = files.clone();
                 renamed.retain(|(kept, _)| kept != name);
@@ -244,6 +246,7 @@ fn a_copy_under_another_name_is_refused_or_removed() {
                     &format!("{name} as {copy}"),
                 );
             }
+
             let unfinished = SegmentId::parse(name).expect("a segment").unfinished_name();
             let mut changed = files.clone();
             changed.push((unfinished, content.clone()));
@@ -268,6 +271,7 @@ fn a_file_that_is_gone_is_missed() {
                 at += 1;
                 gone & (1 << (at - 1)) == 0
             });
+
             let found = outcome(&left, &sample.last().state);
             let Outcome::Refused(error) = &found else { panic!("without {gone:b}: {found:?}") };
             match error {
@@ -277,6 +281,7 @@ fn a_file_that_is_gone_is_missed() {
                 }
                 other => panic!("without {gone:b}: {other}"),
             }
+
             // A segment with the name of an unfinished one counts as missing. It must still be
             // there after the refusal.
             let mut unfinished = files.clone();
@@ -285,6 +290,7 @@ fn a_file_that_is_gone_is_missed() {
                     *name = SegmentId::parse(name).expect("a segment").unfinished_name();
                 }
             }
+
             assert!(
                 matches!(outcome(&unfinished, &sample.last().state), Outcome::Refused(_)),
                 "without {gone:b}"

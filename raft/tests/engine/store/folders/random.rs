@@ -58,6 +58,7 @@ impl Harm {
         if files.is_empty() || (matches!(self, Self::Tail { .. }) && !has_frames) {
             return files.clone();
         }
+
         match self {
             Self::Fill { file, start, len, fill } => {
                 edit(files, file.index(files.len()), *start, *len, |bytes| bytes.fill(*fill))

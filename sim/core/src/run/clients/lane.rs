@@ -273,6 +273,7 @@ impl<S: System> Lane<S> {
             self.state = State::Finished;
             return;
         };
+
         let late_duplicate = operation.late_duplicate.filter(|_| !turn.of_cluster);
         let begin = caller.begin(turn, operation, context);
         let attempts = self.attempts_from_now(shared, context);
@@ -337,6 +338,7 @@ impl<S: System> Lane<S> {
             State::Preparing(request, _) => (**request).clone(),
             State::Thinking | State::Finished => return,
         };
+
         let doublings = self.attempts().map_or(0, |attempts| attempts.doublings);
         if let Some(attempts) = self.attempts_mut() {
             attempts.pausing = false;
@@ -353,6 +355,7 @@ impl<S: System> Lane<S> {
             self.forget_wake(shared);
             return;
         }
+
         // Each attempt goes to another node.
         let any = || {
             usize::try_from(self.handle / u64::from(shared.lanes))
@@ -369,6 +372,7 @@ impl<S: System> Lane<S> {
                     shared.mine().timeout.0.saturating_mul(1 << doublings),
                 )
             });
+
         shared.caller.sent(Some(to), &request);
         context.wishes.push(ClientAction::Send { to, handle: self.handle, request });
         self.overdue_ns = context.now_ns.saturating_add(wait_ns);
@@ -463,10 +467,12 @@ impl<S: System> Lane<S> {
             context.totals.completed += 1;
             context.totals.reads += u64::from(asking.asked.is_query);
         }
+
         let source = shared.caller.ended(&asking.asked.request, applied);
         if let Some(sources) = context.sources.as_deref_mut() {
             sources.push(source);
         }
+
         if let Some(late) = asking.late_duplicate {
             let at_ns = context.now_ns.saturating_add(late.0);
             context.wishes.push(ClientAction::SendLate {
@@ -475,6 +481,7 @@ impl<S: System> Lane<S> {
                 request: asking.asked.request,
             });
         }
+
         if let Some(live) = context.live.as_deref_mut() {
             live.end(self.operation_id(shared), outcome.clone());
         }

@@ -68,6 +68,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             ended,
             ..
         } = self;
+
         (
             hooks,
             Context {
@@ -197,6 +198,7 @@ impl<S: System> Context<'_, S> {
                 ),
             )
         });
+
         let states = NodeState::all(&*self.arena);
         let lines = states
             .iter()

@@ -391,6 +391,7 @@ impl Faults {
         let Some(fault) = plan.get(i as usize).filter(|_| now_ns < self.phase_ends_ns) else {
             return;
         };
+
         let ends_ns = match fault.ends {
             Ends::WithPhase => self.phase_ends_ns,
             Ends::After(span) => now_ns.saturating_add(span.0).min(self.phase_ends_ns),
@@ -404,10 +405,12 @@ impl Faults {
             *self.inexpressible.entry(fault.what.kind()).or_default() += 1;
             return;
         }
+
         let mut stream = self.entropy.stream(Owner::Target, fault.key());
         if self.is_branch && stream.below(2) == 0 {
             return;
         }
+
         let met = self.met.get(&i).copied();
         let mut what = met.map_or_else(|| fault.what.clone(), |node| fault.what.met(node));
         what.replace_whole_targets(|who| settle(who, &mut self.names, cluster, &mut stream));
@@ -415,6 +418,7 @@ impl Faults {
         if nodes.is_empty() {
             return;
         }
+
         if fault.what.family() != Family::Operator {
             *self.took_effect.entry(fault.what.kind()).or_default() += 1;
         }
@@ -428,6 +432,7 @@ impl Faults {
             leader,
             met,
         });
+
         outputs.began.push((i, nodes));
         if let Hit::Flapping { spans, .. } | Hit::Slowed { spans, .. } = &hit {
             let turn_ns = stream.between(spans.down.low.0, spans.down.high.0);
@@ -435,6 +440,7 @@ impl Faults {
                 .alarms
                 .push(Alarm { at_ns: now_ns.saturating_add(turn_ns), what: AlarmKind::Flap(i) });
         }
+
         let changed = hit.clone();
         self.holds.begin(i, &hit);
         self.active.insert(i, Active { hit, stream });
@@ -722,6 +728,7 @@ impl Faults {
         else {
             return;
         };
+
         *stopped = !*stopped;
         let lasts = if *stopped { spans.down } else { spans.up };
         let turn_ns = stream.between(lasts.low.0, lasts.high.0);
@@ -743,17 +750,20 @@ impl Faults {
         else {
             return;
         };
+
         *cut = !*cut;
         *turns += 1;
         if *turns >= 3 {
             self.flapped.insert(i);
         }
+
         let lasts = if *cut { spans.down } else { spans.up };
         if *cut {
             outputs.actions.extend(links.iter().map(|&(from, to)| Action::Cut { from, to }));
         } else {
             heal(links, outputs);
         }
+
         let turn_ns = stream.between(lasts.low.0, lasts.high.0);
         outputs
             .alarms

@@ -28,6 +28,7 @@ pub(super) fn order(
         nodes.iter().map(|node| order(*node)).for_each(|(to, order)| give(to, order));
         nodes
     };
+
     match what {
         What::HandOver(to) => each(to, &|node| (asked, Order::HandOver(node))),
         What::Campaign(who) => each(who, &|node| (Some(node), Order::Campaign)),

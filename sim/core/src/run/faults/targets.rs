@@ -54,6 +54,7 @@ fn settle_list(
         settle_name(item, names, cluster, stream);
     }
     items.sort_by_key(|item| cluster.ids().filter(|node| cluster.fits(item, *node)).count());
+
     let mut nodes = Vec::new();
     for item in items {
         let free: Vec<u64> = cluster
@@ -181,10 +182,12 @@ pub(crate) fn directed(
             None => senders = another(from).into_iter().collect(),
         }
     }
+
     let about = if *from == Target::Others { receivers.clone() } else { senders.clone() };
     if *from == Target::Others && !receivers.is_empty() {
         senders = others(cluster, &receivers);
     }
+
     if *to == Target::Others && !senders.is_empty() {
         receivers = others(cluster, &senders);
     }

@@ -144,6 +144,7 @@ fn for_each_kind_of_message_the_last_fault_counts() {
     );
     assert_eq!(faults.link_faults(1, 3).kinds, [kind("vote", None, 9)]);
     assert_eq!(faults.link_faults(2, 1), LinkFaults::default());
+
     let mut outputs = Outputs::default();
     faults.on_alarm(1_100_000_000, AlarmKind::End(1), &Cluster::new(3), &mut outputs);
     assert_eq!(
@@ -195,6 +196,7 @@ fn of_two_that_wait_for_an_operation_the_second_waits_for_the_next_boot() {
         }
         losses
     };
+
     assert_eq!([hit(1_000_000_000, 3), hit(1_000_000_000, 4)], [0, 1], "one at a time");
     assert_eq!(
         [hit(1_200_000_000, 3), hit(1_200_000_000, 4)],
@@ -213,12 +215,14 @@ fn a_node_with_a_name_is_found_again() {
     );
     let mut cluster = Cluster::new(3);
     (1..=3).for_each(|node| cluster.set_up(node, true));
+
     let mut begin = |i, cluster: &Cluster| {
         let mut outputs = Outputs::default();
         faults.on_alarm(1_000_000_000, AlarmKind::Begin(i), cluster, &mut outputs);
         outputs.began.into_iter().flat_map(|(_, nodes)| nodes).collect::<Vec<_>>()
     };
     assert_eq!(begin(0, &cluster), [0; 0], "nobody has the name yet");
+
     let killed = begin(1, &cluster);
     assert_eq!(killed.len(), 1);
     cluster.set_up(killed[0], false);

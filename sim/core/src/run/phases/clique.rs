@@ -37,6 +37,7 @@ pub fn core(
         .collect();
     nodes.sort_unstable();
     nodes.dedup();
+
     let mut best: Option<Vec<NodeId>> = None;
     for choice in 1..1_u64 << nodes.len() {
         let members: Vec<NodeId> = (0..)

@@ -93,11 +93,13 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
                 .map(|violation| Caught::by("driver", violation))
                 .or_else(|| self.judge_at_end()),
         };
+
         let (violation, cause) = caught.map(|caught| (caught.violation, caught.cause)).unzip();
         let mut inexpressible = self.arena.inexpressible();
         for (kind, count) in self.faults.inexpressible() {
             *inexpressible.entry(kind).or_default() += count;
         }
+
         let totals = S::totals(&self.judge, &self.clients);
         let outcome = Outcome {
             violation,
@@ -240,6 +242,7 @@ pub fn search<M: Model>(
             ));
         }
     };
+
     let configurations = affordable(search_max, in_flight_max(model, &history));
     let limits = Limits { configurations, ..Limits::default() };
     match linearizability::check(model, &history, limits) {

@@ -75,11 +75,13 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         self.tried.settle(None, &self.judge.sight().disks);
         self.start_all_whole(observer);
         self.notify(Notice::Heals, observer);
+
         let (hooks, mut cx) = self.lend(observer);
         let Some(quorum) = cx.quorum_or_end(hooks) else { return };
         self.clients.asked.clone_from(&quorum);
         self.healing.quorum = quorum;
         self.mark_quorum();
+
         let now_ns = self.arena.now();
         let timeout_ns = self.plan.engine.election_timeout.high.0;
         let half_ns = self.plan.settle_election_timeouts.saturating_mul(timeout_ns) / 2;
@@ -129,6 +131,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             fsync: self.plan.disk.fsync,
             rates_ppm: BTreeMap::new(),
         });
+
         let both = &mut Both::of(&mut self.judge, observer);
         for from in (1..=self.plan.nodes).map(NodeId) {
             let in_quorum = self.healing.quorum.contains(&from);
@@ -148,10 +151,12 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
                 self.arena.set_link_weather(outside, from, settings::links(&network), both);
             }
         }
+
         for client in 0..self.plan.clients.len() {
             let id = ClientId(u32::try_from(client).unwrap_or(u32::MAX));
             self.arena.set_client_weather(id, settings::client_links(&network), both);
         }
+
         if self.plan.disk.slow.high.0 > self.healing.quiet_at_ns - self.healing.at_ns {
             let (_, mut cx) = self.lend(observer);
             cx.end_slow_operations();

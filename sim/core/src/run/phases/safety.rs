@@ -60,12 +60,14 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         let Some(fault) = plan.faults.get(i as usize) else {
             return;
         };
+
         self.notify(Notice::FaultBegins(&fault.what, nodes), observer);
         // A disk fault reports its own effect when it is injected, and an admin request when it is
         // answered.
         if !matches!(fault.what.family(), Family::Storage | Family::Operator) {
             self.tried.note(i, true);
         }
+
         if let What::QuietHealing(quiet) = fault.what {
             self.healing.quiet = self.healing.quiet.max(Some(quiet));
         } else if fault.what.family() != Family::Clock
@@ -73,6 +75,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         {
             self.judge.sight_mut().marks.fault_began();
         }
+
         let hits_leader = leader.is_some_and(|leader| nodes.contains(&leader));
         let marks = &mut self.judge.sight_mut().marks;
         let (What::Cut(cut) | What::Flap { cut, .. }) = &fault.what else { return };
@@ -81,6 +84,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             Mark::LeaderCutWhileClientsWrote,
         );
         let Some(leader) = leader else { return };
+
         let links = self.faults.cut_by(i);
         match cut {
             Cut::OneWay { .. } => {

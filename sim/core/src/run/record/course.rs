@@ -82,6 +82,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
                     String::new()
                 }
             };
+
             let outcome = match &operation.outcome {
                 Outcome::Ok(output) => Some(words(Some(output))),
                 Outcome::Unknown => None,
@@ -96,6 +97,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
                 outcome,
             });
         }
+
         let (end_ns, events, delivered) =
             (self.arena.now(), self.arena.events(), self.arena.counters().delivered);
         Course { faults: self.faults.struck.clone(), operations, end_ns, events, delivered }

@@ -94,6 +94,7 @@ impl Subscriber for Keeper {
                     .for_each(|mut all| all.push((origin, line.replace('\n', " "))))
             });
         }
+
         if self.0.enabled(about) {
             self.0.event(event);
         }

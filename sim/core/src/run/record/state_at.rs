@@ -93,6 +93,7 @@ impl fmt::Display for StateAt {
         if *after_end {
             f.write_str(", the last one of the run")?;
         }
+
         if *later_events > 0 {
             write!(
                 f,
@@ -240,6 +241,7 @@ mod tests {
                     .filter(|(then_ns, ..)| *then_ns <= at_ns)
                     .map(|(_, node, index)| (*node, *index)),
             );
+
             let state = state_at(at_ns);
             let commit_index = |state: &NodeState| {
                 state
@@ -248,6 +250,7 @@ mod tests {
                     .and_then(|view| view.fields["commit_index"].as_u64())
                     .unwrap_or(0)
             };
+
             assert_eq!(
                 state
                     .nodes
@@ -256,6 +259,7 @@ mod tests {
                     .collect::<BTreeMap<_, _>>(),
                 expected
             );
+
             assert_eq!(
                 (state.at_ns, state.later_events, state.after_end),
                 (at_ns, 0, at_ns == u64::MAX)

@@ -319,12 +319,14 @@ impl<P: Described> Observer<P> for Recorder {
             | WorldEvent::WakeSet { .. }
             | WorldEvent::Woken { .. } => {}
         }
+
         let because = self.causes.follow(at_ns, number, &event);
         if let (Some(because), Some(violation)) = (because, &self.violation)
             && violation.evidence.iter().any(|evidence| evidence.event == number)
         {
             self.behind.extend(because.evidence());
         }
+
         if let Some(line) =
             self.last_line(at_ns, number, &event).map(|line| with_causes(line, because))
         {

@@ -125,6 +125,7 @@ impl<W: Write, P: Described> Observer<P> for Tracer<W> {
         if at_ns < self.from_ns || at_ns > self.until_ns {
             return;
         }
+
         if let WorldEvent::Observed { node, observation } = event {
             tracing::debug!(
                 target: "squall",
@@ -134,6 +135,7 @@ impl<W: Write, P: Described> Observer<P> for Tracer<W> {
                 P::observation(observation)
             );
         }
+
         if self.failed.is_none()
             && self.out.is_some()
             && self.filter.shows(about(&event))

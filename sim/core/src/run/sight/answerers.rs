@@ -105,6 +105,7 @@ mod tests {
             all.committed(node);
             all.arrived(node, at_ns);
         }
+
         let roles =
             [NewLeader, Leader, NewLeader, FormerLeader, Follower, RestartedLeader].map(Some);
         assert_eq!((all.at(0), [1, 2, 3, 4, 5, 6].map(|at_ns| all.at(at_ns))), (None, roles));

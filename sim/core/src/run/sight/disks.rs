@@ -153,12 +153,14 @@ impl Disks {
         let (hit, spared) = self.effects.entry((node, cause(touch))).or_default();
         *(if touch == DiskAnomaly::Spared { spared } else { hit }) += 1;
         let Some(notes) = self.of(node) else { return };
+
         notes.led |= leads;
         notes.has_failed |= is_wrong;
         // A process cannot notice a lie.
         if is_wrong && touch != DiskAnomaly::Lied {
             notes.syncs_since_error = Some(0);
         }
+
         match touch {
             DiskAnomaly::Failed(_) => notes.failed = true,
             DiskAnomaly::NoRoom => notes.no_room = true,

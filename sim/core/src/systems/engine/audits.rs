@@ -66,6 +66,7 @@ impl<S: Subject> EngineHooks<S> {
                 self.audit_moment(cx, NodeId(node), observation);
             }
         }
+
         if cx.events() >= self.audit_turn.due {
             let node = self.take_audit_turn(cx);
             nodes.push(node);
@@ -74,6 +75,7 @@ impl<S: Subject> EngineHooks<S> {
                 self.rehearse(cx, NodeId(node));
             }
         }
+
         nodes.dedup();
         for node in nodes.into_iter().map(NodeId) {
             let audit = |process: &Node<S::Machine>| {
@@ -125,6 +127,7 @@ impl<S: Subject> EngineHooks<S> {
             (!is_joining(node, core, core.log().last().index))
                 .then(|| (core.log().last(), core.membership().clone()))
         };
+
         let Some((last, members)) = cx.with_process(node, own).flatten() else { return };
         let differs = |other: NodeId, process: &Node<S::Machine>| {
             // A node knows no members before its snapshot.
@@ -134,6 +137,7 @@ impl<S: Subject> EngineHooks<S> {
                 *core.members_at(last.index) != members && !is_joining(other, core, last.index)
             })
         };
+
         // Nor does it know them before the state from which it has started, though it may offer an
         // older snapshot. That state is not noted yet for a node that has come up in this step.
         let began_before = |other: &NodeId| {
@@ -149,6 +153,7 @@ impl<S: Subject> EngineHooks<S> {
                 && !is_excused(node, may_hide_members)
                 && !is_excused(*other, |core| may_hide_members(core) || core.lacks_state())
         });
+
         if let Some(other) = other {
             let found = format!(
                 "node {node} and node {other} have the entry {last}, and know different members \
@@ -230,6 +235,7 @@ impl<S: Subject> EngineHooks<S> {
             cx.judge.check_rare(cx.at(node), Fact::Lacks { lost: &lost, doubts_members });
             self.rehearse(cx, node);
         }
+
         if let Observation::MembersChanged { index, .. } = observation
             && let Some(id) = cx
                 .with_process(node, |process| entry_with_members(process.core()?, index))
@@ -237,6 +243,7 @@ impl<S: Subject> EngineHooks<S> {
         {
             cx.judge.check_rare(cx.at(node), Fact::NamesMembers(id));
         }
+
         if let Observation::MembersChanged { .. } = observation {
             self.rehearse(cx, node);
         }
@@ -247,11 +254,13 @@ impl<S: Subject> EngineHooks<S> {
             audit_synced(cx, node, |file| *file == snapshot);
             audit_whole(cx, node, last);
         }
+
         if let Observation::SnapshotTaken { last } | Observation::StatePersisted { last } =
             observation
         {
             audit_purge(cx, node, last.index);
         }
+
         if let Observation::Purged { through } = observation
             && let Some(needed) = needed_after(cx, node).filter(|needed| *needed < through)
         {
@@ -335,6 +344,7 @@ fn audit_whole<S: Subject>(cx: &mut Context<'_, S>, node: NodeId, last: LogId) {
             )
             .is_err()
     };
+
     let disks = &cx.judge.sight.disks;
     let may_have_failed = disks.went_wrong(node.0) || cx.plan.engine.refused_snapshots_ppm > 0;
     if may_have_failed && cx.with_disk(node, has_hole) == Some(true) {
@@ -369,6 +379,7 @@ fn audit_matched(judge: &Judge, node: NodeId, core: &Core) -> Result<(), String>
             (heard, _) if heard < members.incarnation(*follower) => 0,
             (_, index) => index,
         };
+
         let found = progress.matched.0;
         let may_forget = || {
             let acknowledged = if members.contains(*follower) { expected } else { 0 };
@@ -413,6 +424,7 @@ fn audit_purge<S: Subject>(cx: &mut Context<'_, S>, node: NodeId, last: LogIndex
             )
         })
     };
+
     if let Some(error) = cx.with_process(node, audit).flatten() {
         found_in(cx.judge, node, &error);
     }

@@ -50,12 +50,14 @@ impl<S: Subject> Caller<S> for Session {
         if is_other_read {
             look_at_member(number / 3, &bytes, context);
         }
+
         let is_command = !is_query || is_other_read && context.subject.applies_queries();
         let needs_session = is_command && !turn.of_cluster;
         let Some(session) = self.session.or_else(|| (!needs_session).then_some(SessionId(0)))
         else {
             return Begin::Prepare(Request::Register);
         };
+
         let request = match () {
             () if is_command => self.command(session, bytes),
             () if engine.follower_reads && number.is_multiple_of(2) => {
@@ -64,6 +66,7 @@ impl<S: Subject> Caller<S> for Session {
             () if engine.lease_reads => Request::LeaseQuery { query: bytes },
             () => Request::Query { query: bytes },
         };
+
         Begin::Ask(Asked {
             key: operation.key,
             input,
@@ -184,6 +187,7 @@ impl Session {
         else {
             return;
         };
+
         let (limits, is_present) = (&turn.plan.engine.limits, self.session == Some(session));
         let bytes = || {
             Command::Session { session, sequence, first_outstanding, command }.encode().len() as u64
@@ -212,6 +216,7 @@ impl Session {
             }
             _ => return,
         };
+
         context.wishes.push(ClientAction::Accuse {
             found: format!("found command {sequence} of client {} {found}", turn.client.id),
         });

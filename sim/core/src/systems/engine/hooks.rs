@@ -94,6 +94,7 @@ impl<S: Subject> EngineHooks<S> {
                 NodeConfig { raft, machine: databases::empty(&plan, subject) },
             ));
         }
+
         let hooks = Self {
             subject: subject.clone(),
             abilities,
@@ -114,6 +115,7 @@ impl<S: Subject> EngineHooks<S> {
             drills: 0,
             steps: drills::Steps::default(),
         };
+
         let of_cluster =
             |id: &u64| abilities.has_driver && settings::uses_cluster_client(&plan, *id);
         Ok(Setup {

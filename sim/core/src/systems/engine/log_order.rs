@@ -44,6 +44,7 @@ pub(crate) fn respects_real_time<M: Model>(model: &M, log: &[Placed<'_, M>]) -> 
             operation.client
         )
     };
+
     let wrong = |at, message| Err((at, Violation::new(Property::Linearizability, message)));
     // The operation that began last among all so far, and among those that must come before a read
     // at this place. Reads between the same two commands have no order among themselves.
@@ -53,6 +54,7 @@ pub(crate) fn respects_real_time<M: Model>(model: &M, log: &[Placed<'_, M>]) -> 
         if matches!(outcome, Outcome::Fail) {
             return wrong(at, format!("{} was refused, but it took effect", say(placed)));
         }
+
         let earlier = if placed.is_read { before_reads } else { of_all };
         let began_later = |earlier: &usize| log[*earlier].operation.invoked_at > *returned_at;
         if let Some(earlier) =
@@ -67,6 +69,7 @@ pub(crate) fn respects_real_time<M: Model>(model: &M, log: &[Placed<'_, M>]) -> 
                 ),
             );
         }
+
         if of_all.is_none_or(|latest| log[latest].operation.invoked_at < *invoked_at) {
             of_all = Some(at);
         }

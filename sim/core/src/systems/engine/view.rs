@@ -132,6 +132,7 @@ impl OwnView {
                 format!("campaigns and has the votes of {}", listed(&self.granted))
             }
         };
+
         let vote = self
             .vote
             .map_or_else(|| "has not voted".to_owned(), |vote| format!("voted for n{vote}"));
@@ -168,6 +169,7 @@ impl FollowerRecord {
         let Self {
             node, round_answered, round_sent, matched_index, next_index, in_flight_max, ..
         } = self;
+
         // Microseconds are exact enough, and shorter.
         let heard = self
             .heard_ns_ago

@@ -107,6 +107,7 @@ impl<M: StateMachine> Described for Node<M> {
             }
             _ => (None, Waits::Nothing),
         };
+
         Meaning {
             asks,
             tells_commit: matches!(message.body, Body::Append { .. } | Body::Heartbeat { .. }),

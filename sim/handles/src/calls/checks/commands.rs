@@ -75,12 +75,14 @@ impl Checks {
                 breach("a command takes effect in another cluster")
             };
         }
+
         if begun.count.replace(self.ledgers[ledger].entries.len()).is_some() {
             return breach("a command takes effect twice");
         }
         if begun.end.as_ref().is_some_and(|(end, _)| end.had_no_effect()) {
             return breach(NO_EFFECT);
         }
+
         let (call, term) = (&begun.call, effected.at.term);
         if call.method.is_fenced()
             && !(self.ledgers[ledger].has_led(term.0, call.who)
@@ -101,6 +103,7 @@ impl Checks {
         if end.found().is_none() && !matches!(end.failure(), Some(Failure::Answer(_))) {
             return ONCE.demand(begun.count.is_none() || !end.had_no_effect(), NO_EFFECT);
         }
+
         let ledger = &mut self.ledgers[begun.ledger];
         let told = end
             .found()
@@ -113,6 +116,7 @@ impl Checks {
         let Some(count) = begun.count.or(told.flatten()).filter(is_own) else {
             return ONCE.demand(false, "a command is answered, and has not taken effect");
         };
+
         (begun.count, ledger.answered) = (Some(count), ledger.answered.max(count));
         let earlier = ledger.entries[count - 1].claim.replace(Claim {
             end: Arc::clone(end),

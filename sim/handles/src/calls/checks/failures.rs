@@ -36,6 +36,7 @@ impl Checks {
                 && call.bytes.len() as u64 > self.command_bytes_max;
             return FAILURES.demand(!is_too_large, "a command above the limit is accepted");
         };
+
         let (promise, command) = (call.promise(), Command::decode(&call.bytes));
         let (is_command, verb) = (
             promise == Promise::Command,
@@ -53,6 +54,7 @@ impl Checks {
         let is_hurried = call.timeout.in_ns() < self.calm.prompt_ns || self.waits_for_writes(begun);
         let is_troubled = !is_calm || is_hurried;
         let is_fenced_out = call.method.is_fenced() && !has_led_throughout(begun, end, roster);
+
         // The first says whether the call can fail so at all, and the second whether it may do so
         // now.
         let (fits, has_cause) = match failure {

@@ -202,6 +202,7 @@ impl Checks {
             }
             self.ledgers[ledger].observed(observation);
         }
+
         if seat.leads {
             self.ledgers[ledger].led(member, seat);
         }
@@ -334,6 +335,7 @@ impl Checks {
                 witness,
             )
         };
+
         self.service.history_text(
             (0..).zip(&self.calls).filter(|(_, begun)| counts(begun)).map(operation).collect(),
         )

@@ -63,11 +63,13 @@ impl Checks {
                 "a read lacks a command that was answered before",
             )?;
         }
+
         if call.promise() == Promise::AtLeast {
             const RULE: &str = "a read lacks the entry that it has asked for";
             READS.reaches(found.index.unwrap_or(ledger.applied), call.index, RULE)?;
             READS.reaches(index, last_command(call.index), RULE)?;
         }
+
         if call.method.is_of_handle() {
             READS.reaches(
                 index,
@@ -177,6 +179,7 @@ impl Checks {
                 "a client has turned to another cluster",
             );
         }
+
         let (ledger, term) = (&self.ledgers[*ledger], status.term.0);
         RESULTS.demand(
             status.leader.is_none_or(|leader| ledger.has_led(term, leader)),
@@ -197,6 +200,7 @@ impl Checks {
         {
             return Ok(());
         }
+
         let told = (term, status.is_leader(), status.last_index.0, status.applied_index.0);
         let is_true = told == (seat.term, seat.leads, seat.last, seat.applied)
             && (seat.commit..=seat.commit.max(ledger.applied)).contains(&status.commit_index.0)

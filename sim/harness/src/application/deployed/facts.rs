@@ -84,11 +84,13 @@ impl Facts {
             Some(kind) => kind.values.append(fact),
             None => self.0.push(Kind { cluster, values: fact, labels: Vec::new() }),
         }
+
         let (Kind { values, labels, .. }, Origin { node, at_ns }) =
             (&mut self.0[at], Origin::present().unwrap_or_default());
         labels.push((number, format!("`{}` of n{node} at {}", cut(text, 200), Seconds(at_ns))));
         let broken = rules.iter().find(|rule| !(rule.holds)(&**values))?;
         let (earlier, shown) = labels.split_at(labels.len().saturating_sub(SHOWN_MAX));
+
         // An equal fact is the likeliest one to conflict.
         let equal =
             earlier.iter().rfind(|(_, words)| words.starts_with(&format!("`{}`", cut(text, 200))));

@@ -146,6 +146,7 @@ impl Deployed {
         if !is_sampled && !trial.is_thorough.load(Relaxed) {
             return;
         }
+
         let (Machine { cluster, is_old, .. }, all) =
             (&*self.machine(env), &mut *lock(&self.0.comparisons));
         let place = all.iter().position(|(known, _)| known == cluster).unwrap_or(all.len());
@@ -325,6 +326,7 @@ impl Script for Planned {
                 planned.to_owned(),
             );
         }
+
         let text = lock(memory)
             .resolve(self.client, planned, &|command| trial.code().commands().is_command(command));
         if actors.service.is_some() {

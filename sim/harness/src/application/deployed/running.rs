@@ -48,6 +48,7 @@ impl Deployed {
                 }
             })
         });
+
         let mut tasks = Vec::from_iter(tasks);
         if self.actors(env).service.is_some() {
             tasks.push(Box::pin(self.read_after_pauses(member)));
@@ -90,6 +91,7 @@ impl Deployed {
             (None, Via::Member(member)) => self.serve(text, member, env).await,
             (None, Via::Outside(_)) => unreachable!("service code runs at members"),
         };
+
         if let Err(failure) = &result {
             Report::own(env, format!("fails `{text}`: {failure}"), None);
             env.sleep(PAUSE_NS).await;
@@ -156,6 +158,7 @@ impl Deployed {
             future: Arc::downgrade(&alive),
             end: None,
         };
+
         lock(served).operations.push(operation);
         let mut work: Task<'_, _> = match &self.actors(env).service {
             Some(serve) => serve((member, text.to_owned()), Context::new(self, env, env.entropy())),
@@ -169,6 +172,7 @@ impl Deployed {
                 Ok(trial.answer_text(answer, is_query))
             }),
         };
+
         let result = poll_fn(|context| {
             lock(served).present = Some(place);
             let polled = trial.guard.call("in its service code", || work.as_mut().poll(context));
@@ -176,6 +180,7 @@ impl Deployed {
             polled
         })
         .await;
+
         if !is_query {
             lock(&self.0.successes)
                 .entry("the writes of the service".to_owned())

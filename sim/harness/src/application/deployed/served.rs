@@ -107,6 +107,7 @@ impl Served {
         if operations.is_empty() {
             return Ok(());
         }
+
         let suspects = Vec::from_iter(
             operations.iter().filter(|it| it.sent.len() > usize::from(it.refusal().is_none())),
         );
@@ -126,6 +127,7 @@ impl Served {
             for operation in std::mem::take(&mut open) {
                 open.extend((!fits(operation, &mut copy, last, next)?).then_some(operation));
             }
+
             let Some(entry @ Entry { effected, at_ns, .. }) = next else { break };
             // Equal commands cannot be told apart. One that was sent twice explains a surplus
             // better than one that has failed.
@@ -143,6 +145,7 @@ impl Served {
                     );
                     WrongAnswer::new(Violation::new(property, message), Some(*at_ns))
                 })?;
+
             last = effected.at;
             open.retain(|it| {
                 !(it.answer() == Some(&answer)
@@ -188,6 +191,7 @@ fn fits(
             .map(|()| true)
             .map_err(|(property, what)| operation.wrong(property, &what, ends_ns));
     }
+
     // Its own entry explains most answers, and a clone is costly. One with files would share them.
     if right == NO_ANSWER
         && !trial.code().has_files()
@@ -202,10 +206,12 @@ fn fits(
             return Ok(true);
         }
     }
+
     if !is_last {
         return Ok(false);
     }
     trial.note_broken("the service answers rightly");
+
     let but = match right == answer {
         true => "it has not taken effect".to_owned(),
         false => format!(
@@ -213,6 +219,7 @@ fn fits(
             last.index
         ),
     };
+
     Err(operation.wrong(
         Property::Linearizability,
         &format!("got the answer {answer} at {}, but {but}", Seconds(ends_ns)),

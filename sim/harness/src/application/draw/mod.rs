@@ -158,6 +158,7 @@ impl Draw {
             ]);
             return text.repeat(count);
         }
+
         let letter = self.pick(&["a", "b", "c", "d"]);
         if self.spread == Spread::Wide {
             format!("{letter}{}", self.below(25))

@@ -94,6 +94,7 @@ impl Samples {
             turn: None,
             refused: Vec::new(),
         };
+
         let mut found = Vec::new();
         for turn in 0..SAMPLES {
             if turn == TRIES_IN_VAIN && found.is_empty() {
@@ -106,6 +107,7 @@ impl Samples {
                     .map(|sample| search.with_options(sample, &self.fields)),
             );
         }
+
         // An example may show a variant that the search cannot find.
         let examples =
             Vec::from_iter(self.examples.iter().filter(|example| reader(example).is_ok()));
@@ -157,6 +159,7 @@ impl Search<'_> {
             };
             let most = hints.iter().map(urgency).max()?;
             hints.retain(|hint| urgency(hint) == most);
+
             let hint = self.draw.pick(&hints);
             let repaired = match &hint {
                 Hint::Type(expected) => {
@@ -186,6 +189,7 @@ impl Search<'_> {
                 Hint::Longer(_) => self.extended(&value, &hint, Form::Tuple, &[Value::Hole]),
                 Hint::Invalid => None,
             };
+
             match repaired.or_else(|| self.replaced(&value, &last, &hint)) {
                 Some(repaired) => value = repaired,
                 None if hints.len() > 1 => {}
@@ -205,6 +209,7 @@ impl Search<'_> {
         if let Some(number) = NUMBERS.into_iter().find(|number| says(&[number])) {
             return Value::Number("1".to_owned(), number);
         }
+
         match expected {
             "variant identifier" => Value::Word(UNKNOWN.to_owned()),
             "string or map" => Value::Group(UNKNOWN.to_owned(), Form::Wrapper, vec![Value::Hole]),

@@ -87,6 +87,7 @@ impl Links {
             tried.iter().filter(|link| link.is_proven() || takes_likely && link.is_likely()),
         );
         good.sort_by_key(|link| (link.is_proven(), link.score(false)));
+
         let mut best = Vec::<Link>::new();
         for link in good.into_iter().rev() {
             let beats = |better: &Link| {
@@ -121,6 +122,7 @@ impl Links {
                     && operation_of(known) == operation_of(&path)
                     && is_sent(known) == is_sent(&path)
             };
+
             let near =
                 Vec::from_iter(self.paths.iter().filter(is_near).map(|known| format!("${known}")));
             if !self.paths.contains(&path) && !near.is_empty() {
@@ -152,11 +154,13 @@ impl Links {
             30..32 => "spent".to_owned(),
             _ => return None,
         };
+
         // At times one field stays as it was drawn, such as the owner beside a valid receipt.
         let mut partial = link.clone();
         if link.fields.len() > 1 && draw.below(8) == 0 {
             partial.fields.remove(draw.below(link.fields.len()));
         }
+
         let choice = format!(
             "{} {} {which} else ",
             partial.bind(command, &slots).0,

@@ -38,6 +38,7 @@ fn choices(mut planned: &str) -> Result<(Vec<Choice>, &str), String> {
         if !spends && !parser.eat("using") {
             break;
         }
+
         let which =
             match &*parser.value()?.to_string() {
                 "own" => Which::Own,
@@ -47,6 +48,7 @@ fn choices(mut planned: &str) -> Result<(Vec<Choice>, &str), String> {
                     format!("found `{word}`, expected own, other, spent or a number")
                 })?),
             };
+
         if !parser.eat("else") {
             return Err(parser.expected("`else` and a command"));
         }
@@ -124,6 +126,7 @@ impl Memory {
             let round = wanted.iter().filter(|(earlier, ..)| *earlier == path).count();
             wanted.push((path, round, place));
         }
+
         // The deepest path of an answer chooses the entry of a list.
         wanted.sort_by_key(|(path, ..)| (is_sent(path), Reverse(path.matches('*').count())));
         let (mut anchors, mut used) = (Vec::<(usize, Source<'_>)>::new(), Vec::new());
@@ -146,6 +149,7 @@ impl Memory {
                     .map(|at| (operation, age, at)),
             );
         }
+
         for (operation, age, at) in used {
             self.0.get_mut(operation)?[age].spent[at] = true;
         }

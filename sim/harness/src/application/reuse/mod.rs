@@ -53,6 +53,7 @@ fn collect(value: &Value, mut at: Leaf, leaves: &mut Vec<Leaf>) {
     let Value::Group(name, form, items) = value else {
         return leaves.push(Leaf { value: value.clone(), ..at });
     };
+
     // Such a group may be the bytes of one token.
     let is_array = *form == Form::Tuple && items.len() > 3;
     if name.is_empty()
@@ -64,10 +65,12 @@ fn collect(value: &Value, mut at: Leaf, leaves: &mut Vec<Leaf>) {
             return;
         }
     }
+
     let is_operation = at.place.is_empty() && is_sent(&at.path);
     if !is_operation && !["", "Some", "Ok"].contains(&&**name) {
         at.path = format!("{}.{}", at.path, word(name));
     }
+
     for (n, item) in items.iter().enumerate().take(ENTRIES_MAX * form.width()) {
         let step = match (form, n % 2) {
             (Form::Struct, 0) => continue,

@@ -73,6 +73,7 @@ fn find(operations: &Operations, code: &dyn Code, guard: &Guard) -> Links {
             paths.extend(study.memory.newest().map(|leaf| leaf.path.clone()));
         }
     }
+
     let mut links = Links::best_of(&tried, !commands.values().are_small);
     links.paths = paths;
     links
@@ -99,6 +100,7 @@ impl Study<'_> {
         let command =
             Value::parse(&self.memory.resolve(0, &format!("{choice}{drawn}"), &|_| true)).ok()?;
         self.index += 1;
+
         let answer = self.send(&command)?;
         self.index += 1;
         self.memory.note(0, &command, &answer).then_some(())?;
@@ -141,6 +143,7 @@ impl Study<'_> {
         if let Some((at, _)) = best.filter(|(_, link)| self.draw.below(120) < link.score(true)) {
             return Some(at);
         }
+
         // A link that works at times may lack one field.
         let (base, mut fields) =
             (best.filter(|_| self.draw.below(2) == 0), Vec::<(String, String)>::new());
@@ -186,6 +189,7 @@ impl Study<'_> {
             forge(forged.at(&slot.place), &slot.value);
             plain.at(&slot.place).clone_from(&slot.value);
         }
+
         let mut state = self.solo.state();
         let mut react = |command: &Value| {
             let kind = self.send(command)?.kind();
@@ -195,11 +199,13 @@ impl Study<'_> {
         let (refusal, usual, reaction) = (react(&forged), react(&plain)?, react(&real)?);
         let refusal = refusal.unwrap_or_else(|| usual.clone());
         let again = (reaction != refusal).then(|| react(&real))??;
+
         // An operation with one kind of answer reacts only by a change of the state.
         let is_mute = self.kinds.get(drawn.operation())?.len() == 1;
         let [is_known, is_needed, is_spent] =
             [&refusal, &usual, &again].map(|it| it.0 != reaction.0 || is_mute && *it != reaction);
         is_known.then_some(())?;
+
         let link = &mut self.tried[at];
         link.known += 1;
         link.effective += usize::from(is_spent || reaction.1 && !refusal.1);

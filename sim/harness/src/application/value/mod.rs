@@ -87,6 +87,7 @@ fn differ(path: &str, one: Option<&Value>, other: Option<&Value>) -> String {
             }
         }
     }
+
     let [one, other] =
         [one, other].map(|value| value.map_or_else(|| "missing".to_owned(), Value::to_string));
     let same = one.chars().zip(other.chars()).take_while(|(one, other)| one == other).count();

@@ -136,6 +136,7 @@ impl<'a> Parser<'a> {
             }
             _ => self.take(is_plain).to_owned(),
         };
+
         self.0 = self.0.trim_start();
         match &*name {
             _ if self.0.starts_with('(') => self.group(name, Form::Tuple, ")", depth),
@@ -171,6 +172,7 @@ impl<'a> Parser<'a> {
             }
             has_comma = self.eat(",");
         }
+
         Ok(Value::Group(
             name,
             if (form, items.len(), has_comma) == (Form::Tuple, 1, false) {

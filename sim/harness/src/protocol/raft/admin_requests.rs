@@ -71,6 +71,7 @@ fn order_for(asked: u64, planned: &Planned, members: Members, ids: &[u64]) -> Op
         let (voters, learners) = (with(Place::Voter), with(Place::Learner));
         (!voters.is_empty()).then_some(Order::Members { voters, learners })
     };
+
     #[deny(clippy::wildcard_enum_match_arm)]
     match planned {
         Planned::Campaign => Some(Order::Campaign),

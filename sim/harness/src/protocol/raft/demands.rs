@@ -69,6 +69,7 @@ fn lag(cx: &Context<'_, OwnProtocol>, leader: u64) -> Option<String> {
              index {last}"
         ));
     }
+
     let NodeId(node) = cx
         .healing()
         .quorum

@@ -148,6 +148,7 @@ impl RaftJudge {
                 format!("{fact}, expected `recovered` as its first report, and once"),
             ));
         }
+
         let mut reached = |mark, event| {
             sight.marked(mark);
             sight.happened(event, node);
@@ -246,12 +247,14 @@ impl RaftJudge {
         if std::mem::replace(&mut own.term, term) < term {
             sight.happened(Event::TermAdopted, node);
         }
+
         let role = crate::systems::raft::role_of(kind);
         self.any.see(at, &Seen::Role { node, term, role }, sight);
         sight.became(node, term, kind);
         if role != Role::Leader {
             return Ok(());
         }
+
         // A leader that takes up its term again after a restart may have other members by then. It
         // is judged only once.
         let votes = self
@@ -261,6 +264,7 @@ impl RaftJudge {
         if own.members.is_quorum(votes) {
             return Ok(());
         }
+
         let found = format!(
             "leads term {term} with the votes of the nodes {votes}, expected a quorum of {}",
             own.members
@@ -276,12 +280,14 @@ impl RaftJudge {
         if index <= self.commit {
             return Ok(());
         }
+
         self.commit = index;
         let stored =
             self.entries.get(&own.entry(index)).map(|written| written.stored).unwrap_or_default();
         if own.members.is_quorum(stored) {
             return Ok(());
         }
+
         let found = format!(
             "commits index {index}, which the nodes {stored} have stored, expected a quorum of {}",
             own.members

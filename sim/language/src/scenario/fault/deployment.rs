@@ -86,6 +86,7 @@ pub(crate) fn check(problems: &mut Problems, faults: &[Timed<'_>]) {
                 expected,
             );
         }
+
         let instead = if matches!(fault.what, What::Restart(_)) {
             "`Kill(..)` with `lasts`, or "
         } else {

@@ -90,6 +90,7 @@ impl Kernel {
             Kind::Pipe(_) | Kind::Socket(_) => S_IFSOCK,
             _ => 0,
         };
+
         self.put_status(
             to,
             Status {

@@ -82,12 +82,14 @@ impl Kernel {
             }
             _ => return Ok(transfer.len()),
         };
+
         let (object, end) = (self.table.get(descriptor)?, self.files.inodes[inode].len);
         let flags = object.flags | transfer.file_flags;
         let offset =
             if flags & O_APPEND == 0 { transfer.offset.unwrap_or(object.position) } else { end };
         transfer.suits(flags, offset)?;
         self.check_length(offset + len)?;
+
         let written = self.disk(|kernel| {
             let (file, bytes) = (kernel.file(inode), kernel.gather(transfer, len)?.into());
             Ok(vec![if flags & O_DSYNC == 0 {
@@ -96,11 +98,13 @@ impl Kernel {
                 DiskOp::WriteSync { file, offset, bytes }
             }])
         });
+
         if matches!(written, Err(Break::Error(Errno::ENOSPC))) && len > 1 {
             self.end_disk_turn();
             self.call.halvings += 1;
             return self.write_file(descriptor, transfer);
         }
+
         written?;
         self.touch(inode).len = end.max(offset + len);
         if transfer.offset.is_none() {
@@ -123,11 +127,13 @@ impl Kernel {
             matches!(&object.kind, Kind::File(node) if !matches!(node, Node::Terminal(_))),
             Errno::ESPIPE,
         )?;
+
         let (position, node) = (object.position, self.node_of(descriptor)?);
         // Another thread's read or write may be about to move the position.
         if matches!(node, Node::Inode(_)) && self.files.turn.is_some() {
             return Err(super::WAIT);
         }
+
         let new = match whence {
             SEEK_DATA | SEEK_HOLE if offset as u64 >= self.len_of(&node) => {
                 return fail(Errno::ENXIO);
@@ -138,6 +144,7 @@ impl Kernel {
             SEEK_HOLE => Some(self.len_of(&node) as i64),
             _ => None,
         };
+
         let new = new.and_then(|new| u64::try_from(new).ok()).ok_or(Errno::EINVAL)?;
         self.table.get(descriptor)?.position = new;
         Ok(new)

@@ -113,6 +113,7 @@ impl Kernel {
         // Many file systems lack it, so libraries have another way.
         require(flags & O_TMPFILE != O_TMPFILE, Errno::EOPNOTSUPP)?;
         self.free_descriptor(0)?;
+
         let Place { node, entry, path } = self.place(from, path_at)?;
         let node = match node {
             None if flags & O_CREAT == 0 => {
@@ -193,6 +194,7 @@ impl Kernel {
             (*at != ROOT).then(|| self.files.inodes[*at].parent)
         });
         require(above.all(|folder| folder != inode), Errno::EINVAL)?;
+
         let rename =
             DiskOp::Rename { from: self.name_for(&old, inode), to: self.name_for(&new, inode) };
         match node {
@@ -207,6 +209,7 @@ impl Kernel {
             }
             _ => drop(self.disk(|_| Ok(vec![rename]))?),
         }
+
         self.detach(&old, inode);
         self.attach(new, inode);
         Ok(0)
@@ -241,6 +244,7 @@ impl Kernel {
             self.table.get(descriptor)?.entries =
                 dots.into_iter().chain(self.entries_of(&node)).zip(1..).map(record).collect();
         }
+
         let (object, mut bytes) = (self.table.get(descriptor)?, Vec::new());
         while let Some(next) = object.entries.get(object.position as usize) {
             if bytes.len() + next.len() > most as usize {

@@ -77,12 +77,14 @@ impl Kernel {
         else {
             return fail(Errno::EINVAL);
         };
+
         let lock = Lock {
             inode,
             owner: self.table.id(descriptor)?,
             bytes: start.min(end)..start.max(end),
             kind,
         };
+
         match (command, self.files.locks.iter().find(|held| lock.conflicts(held))) {
             (F_GETLK | F_OFD_GETLK, None) => self.put(at, &(F_UNLCK as i16).to_le_bytes()),
             (F_GETLK | F_OFD_GETLK, Some(Lock { bytes, kind, .. })) => {

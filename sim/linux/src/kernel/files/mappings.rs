@@ -39,17 +39,20 @@ impl Kernel {
                 name.map_or("a file", |name| &name.0)
             ));
         }
+
         require(self.table.get(descriptor)?.flags & O_ACCMODE != O_WRONLY, Errno::EACCES)?;
         if let Node::Real(real) = &node {
             arguments[4] = self.real_descriptor(&real.path)?;
             return Ok(self.guest.call(self.current, SYS_mmap, &arguments)? as u64);
         }
+
         let len = len.checked_next_multiple_of(PAGE_BYTES).ok_or(Errno::ENOMEM)?;
         let bytes = self.bytes_of(&node, offset, len.min(self.len_of(&node)))?;
         arguments[3] = (flags & (MAP_FIXED | MAP_FIXED_NOREPLACE)
             | MAP_PRIVATE
             | MAP_ANONYMOUS
             | MAP_NORESERVE) as u64;
+
         let address = self.guest.call(self.current, SYS_mmap, &arguments)? as u64;
         if address as i64 > 0 {
             self.forget_mappings(address, len);

@@ -109,6 +109,7 @@ impl Files {
             Inode::default,
         );
         files.inodes[ROOT].key = Some(String::new());
+
         let entries = || {
             listing
                 .iter()
@@ -118,6 +119,7 @@ impl Files {
         files.keys.extend(
             entries().filter_map(|(_, entry, number, _)| Some((entry.key?.to_owned(), number))),
         );
+
         for (name, entry, number, len) in entries() {
             // A power loss may have taken the folder. Its entries stay out of reach, and its key is
             // never used again.
@@ -129,6 +131,7 @@ impl Files {
                 inode.names.push(name.clone());
             }
         }
+
         files.working_folder =
             files.keys.get(HOME).copied().filter(|it| *it < files.inodes.len()).unwrap_or(ROOT);
         files

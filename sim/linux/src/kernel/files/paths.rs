@@ -41,6 +41,7 @@ impl Kernel {
             return self.unsupported("with a path that is not UTF-8");
         };
         require(!path.is_empty(), Errno::ENOENT)?;
+
         let mut at = match from as i32 {
             _ if path.starts_with('/') => ROOT,
             AT_FDCWD => self.files.working_folder,
@@ -56,6 +57,7 @@ impl Kernel {
                 _ => return fail(Errno::ENOTDIR),
             },
         };
+
         let (names, mut entry) =
             (Vec::from_iter(path.split('/').filter(|name| !name.is_empty())), fail(Errno::EINVAL));
         for (depth, &name) in names.iter().enumerate() {
@@ -113,6 +115,7 @@ impl Kernel {
             .for_each(|name| if name == ".." { _ = plain.pop() } else { plain.push(name) });
         let mut shared = SYSTEM.into_iter().chain(self.command.shared.iter().map(String::as_str));
         self.files.was_real = shared.any(|shared| plain.starts_with(shared));
+
         let about = self
             .files
             .was_real
@@ -172,6 +175,7 @@ impl Kernel {
             }
             _ => None,
         };
+
         let target = target.ok_or(Errno::EINVAL)?.into_os_string().into_encoded_bytes();
         let len = most.min(target.len() as u64);
         self.put(to, &target[..len as usize]).map(|_| len)

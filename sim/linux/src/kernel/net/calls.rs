@@ -97,6 +97,7 @@ impl Kernel {
                     .unsupported(format_args!("for the family {family} and the type {kind}"));
             }
         }
+
         require([0, IPPROTO_TCP, IPPROTO_UDP].contains(&protocol), Errno::EPROTONOSUPPORT)?;
         self.free_descriptor(0)?;
         let socket = self.network.add(Socket {
@@ -181,6 +182,7 @@ impl Kernel {
                 Errno::EINPROGRESS,
             )?;
         }
+
         let socket = self.network.socket(number);
         match socket.tcp.as_ref().map(|tcp| tcp.state) {
             Some(State::Dialing) => {
@@ -207,6 +209,7 @@ impl Kernel {
             self.changed(peer, EPOLLIN);
         }
         let Some(number) = number else { return Ok(0) };
+
         let socket = self.network.socket(number);
         let has_listened = socket.backlog.take_if(|_| how != SHUT_WR).is_some();
         require(

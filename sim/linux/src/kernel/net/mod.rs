@@ -113,6 +113,7 @@ impl Network {
         else {
             return;
         };
+
         let (mut out, (state, edges), listener) = (Vec::new(), (tcp.state, tcp.edges), *listener);
         work(tcp, &mut out);
         self.has_changed |= edges != tcp.edges;
@@ -120,6 +121,7 @@ impl Network {
             out = vec![tcp.signal(Kind::Reset)];
             tcp.state = State::Broken;
         }
+
         if (*is_closed || state == State::Accepting) && tcp.is_over() {
             self.sockets.remove(&number);
         } else if (state, tcp.state) == (State::Accepting, State::Open)
@@ -188,6 +190,7 @@ impl Network {
                 address.set_port(port);
             }
         }
+
         let new = Socket { local: Some(address), ..self.sockets[&number].clone() };
         let collides = |old: &Socket| {
             let are_alike = |key| old.options.get(key) == new.options.get(key);
@@ -196,6 +199,7 @@ impl Network {
             let overlaps = old.has(address) || old.local.is_some_and(|local| new.has(local));
             old.tcp.is_none() && overlaps && are_alike((IPPROTO_IPV6, IPV6_V6ONLY)) && !shares
         };
+
         require(!self.sockets.values().any(collides), Errno::EADDRINUSE)?;
         self.sockets.insert(number, new);
         Ok(address)
@@ -276,6 +280,7 @@ impl Network {
                 .into_iter()
                 .for_each(|waiting| self.close(waiting, now_ns));
         }
+
         self.with_tcp(number, now_ns, &mut |tcp, out| {
             if tcp.state == State::Dialing || aborts && tcp.state != State::Broken {
                 out.extend(aborts.then(|| tcp.signal(Kind::Reset)));

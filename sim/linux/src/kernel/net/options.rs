@@ -88,6 +88,7 @@ impl Kernel {
             (SOL_SOCKET, SO_LINGER) => self.guest.read_words::<1>(from)?[0],
             _ => u64::from(self.guest.read_int(from)? as u32),
         };
+
         if let Some(Socket { options, tcp, .. }) = socket.map(|socket| self.network.socket(socket))
         {
             options.0.insert(key, value);

@@ -180,10 +180,12 @@ impl Tcp {
             });
             self.sent = until + u64::from(is_last);
         }
+
         if self.repeat_ns == NEVER && self.acknowledged < self.sent.max(written) {
             (self.repeat_ns, self.repetitions, self.waits_since_ns) =
                 (now_ns + REPEAT_NS, 0, now_ns);
         }
+
         if self.ack_ns <= now_ns || self.own_window_end() >= self.offered + SEGMENT_BYTES {
             out.push(self.signal(Kind::Ack));
         }
@@ -201,6 +203,7 @@ impl Tcp {
             }
             _ => {}
         }
+
         (self.heard_ns, self.waits_since_ns, self.window_end) =
             (now_ns, now_ns, self.window_end.max(segment.window_end));
         let news = segment.received.saturating_sub(self.acknowledged);
@@ -209,6 +212,7 @@ impl Tcp {
             self.unacknowledged.advance(self.unacknowledged.len().min(news as usize));
             (self.acknowledged, self.repeat_ns) = (self.acknowledged + news, NEVER);
         }
+
         match segment.kind {
             Kind::Accept | Kind::Probe => self.ack_ns = now_ns,
             Kind::Data | Kind::Close => self.take_bytes(segment, now_ns),
@@ -255,6 +259,7 @@ impl Tcp {
         {
             return self.break_with(Errno::ETIMEDOUT);
         }
+
         self.repetitions += 1;
         (self.repeat_ns, self.sent) =
             (now_ns + (REPEAT_NS << self.repetitions.min(DOUBLINGS_MAX)), self.acknowledged);

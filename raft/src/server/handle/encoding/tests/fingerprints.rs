@@ -32,6 +32,7 @@ fn fingerprints_never_change() {
         Some(None::<u8>),
         HOME,
     );
+
     let containers =
         (vec![1, 2], Map([(1, 2)]), Field { value: Ok::<u8, u8>(1) }, Adjacent::Two(1, 2));
     assert_eq!(
@@ -64,6 +65,7 @@ fn similar_values_differ() {
         of(""),
         of("\0"),
     ];
+
     all.extend([
         of("ab"),
         of("ba"),
@@ -72,6 +74,7 @@ fn similar_values_differ() {
         of(Ok::<u8, u8>(1)),
         of(Err::<u8, u8>(1)),
     ]);
+
     all.extend((0..20).map(|copies| of(vec![99; copies])));
     for [a, b, c, d] in
         (0..10_000_u16).map(|number| [1, 10, 100, 1000].map(|unit| (number / unit % 10) as u8))

@@ -99,6 +99,7 @@ fn a_field_that_a_state_drops_is_named() {
         rescue::decode_state::<Vec<T>>(&bytes, &|field| name.set(field.to_vec())).unwrap();
         name.take()
     }
+
     assert_eq!(
         [dropped::<Old>(), dropped::<Renamed>(), dropped::<Aliased>()],
         [&b""[..], b"quantity", b""]

@@ -65,6 +65,7 @@ fn model() -> impl Strategy<Value = Model> {
         option::of(any::<Option<Vec<Option<i8>>>>().prop_map(Into::into)).prop_map(Model::Json),
         any::<(IpAddr, u16)>().prop_map(|(ip, port)| Model::Address(ip, (ip, port).into())),
     ];
+
     leaf.prop_recursive(4, 24, 2, |inner| {
         let wrapped = (inner.clone(), 0..9).prop_map(|(value, kind)| match kind {
             0 => Model::Pair(Pair(value, 1).into()),

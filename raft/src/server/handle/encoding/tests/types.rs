@@ -59,10 +59,12 @@ fn long_text_arrives_in_a_type_that_borrows_it() {
             Ok(text.to_owned())
         }
     }
+
     fn borrow<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
         from.deserialize_str(Borrow)
     }
     values! { struct Url(#[serde(deserialize_with = "borrow")] String); }
+
     let long = Url("x".repeat(4097));
     assert_eq!(
         [arrives(&Url("x".repeat(4096))), arrives(&long.0), arrives(&long)],
@@ -92,6 +94,7 @@ fn a_type_may_change_on_reading() {
         struct Cached { #[serde(skip_deserializing)] cache: Option<()> }
         struct Counted { #[serde(skip_deserializing, default = "count")] read: u64 }
     }
+
     let (cached, counted) = (|| Cached { cache: Some(()) }, || Counted { read: 99 });
     encode(&counted(), Vec::new()).unwrap();
     assert_eq!(READS.load(Relaxed), 0, "an ordinary command is not decoded");
@@ -118,6 +121,7 @@ fn a_newer_type_reads_older_values() {
             e: Grown
         }
     }
+
     for format in [First, Second] {
         let bytes = encode_as(
             format,
@@ -178,6 +182,7 @@ fn serde_itself_cannot_read_these() {
         #[serde(tag = "type")]
         enum Bare { Number(u8) }
     }
+
     let refusals = [
         (encode(&Tagged::Full { value: 1_u128 }, Vec::new()), "u128 is not supported"),
         (encode(&Either::<bool, i128>::Right(1), Vec::new()), "did not match any variant"),
@@ -199,6 +204,7 @@ fn serde_itself_cannot_read_these() {
         ),
         (encode_checked(&Sparse { list: Vec::new() }, Vec::new()), "missing field `list`"),
     ];
+
     for (result, expected) in refusals {
         assert!(
             result.as_ref().is_err_and(|why| why.contains(expected)),

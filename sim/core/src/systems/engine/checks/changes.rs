@@ -167,6 +167,7 @@ impl Changes {
             (Some((_, named)), None) => _ = named.get_or_insert_with(|| members.clone()),
             _ => {}
         }
+
         if known.members == *members {
             return None;
         }
@@ -180,6 +181,7 @@ impl Changes {
             );
             return Some(Violation::new(Property::ElectionSafety, found));
         }
+
         let apart = if is_one_step { apart(&before, members) } else { None };
         apart.map(|(one, other)| {
             let found = format!(
@@ -202,6 +204,7 @@ fn apart(before: &Configuration, after: &Configuration) -> Option<(Vec<u64>, Vec
         .collect::<BTreeSet<MemberId>>()
         .into_iter()
         .collect();
+
     let chosen = |choice: u64| {
         (0..)
             .zip(&all)
@@ -209,6 +212,7 @@ fn apart(before: &Configuration, after: &Configuration) -> Option<(Vec<u64>, Vec
             .map(|(_, life)| *life)
             .collect()
     };
+
     let decides = |sets: &[Vec<MemberId>], nodes: &BTreeSet<MemberId>| {
         sets.iter()
             .all(|set| set.iter().filter(|life| nodes.contains(life)).count() * 2 > set.len())
@@ -282,6 +286,7 @@ mod tests {
                 "a follower takes several steps at once"
             );
         }
+
         let renewed = |ids: &[u64]| {
             let change =
                 ids.iter().fold(Change::default(), |change, node| change.renewed(NodeId(*node)));
@@ -323,6 +328,7 @@ mod tests {
             );
             assert_eq!(changes.know_members(2, &members), None);
         }
+
         changes.observed(2, &cut(7));
         assert!(changes.clone().know_members(2, &voters(&[1, 2])).is_some());
         assert_eq!(changes.know_members(2, &voters(&[1, 2, 3])), None);

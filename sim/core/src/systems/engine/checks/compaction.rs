@@ -217,6 +217,7 @@ impl Compaction {
             );
             return broken(Property::AcknowledgedDurable, node, &found);
         }
+
         ((by, taken_ns) == (node, at_ns) && kept < expected).then(|| {
             let found = format!(
                 "node {node} keeps {kept} entries that its snapshot covers, expected {expected}"

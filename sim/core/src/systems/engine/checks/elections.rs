@@ -288,6 +288,7 @@ mod tests {
             !allows(&elections, 179, role(RoleKind::PreCandidate))
                 && allows(&elections, 180, role(RoleKind::PreCandidate))
         );
+
         for (from, granted) in [(2, true), (2, true), (3, false), (4, true)] {
             assert!(!allows(&elections, 200, role(RoleKind::Candidate)));
             elections.took(

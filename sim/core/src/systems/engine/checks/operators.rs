@@ -324,14 +324,17 @@ mod tests {
             };
             operators.clone().sent(at_ns, 1, &Message { envelope, body }).is_some()
         };
+
         let beat = || Body::Heartbeat { commit: LogIndex(0) };
         let mut operators = operators();
         operators.took(0, 1, &Request::HandOver { to: None, within_ns: SECOND }, 0);
         assert!(!sent(&operators, SECOND, 2, beat()) && sent(&operators, 2 * SECOND, 2, beat()));
+
         let mut paused = operators.clone();
         paused.lost_track(1);
         operators.answered(1, &Reply::Unknown);
         assert!(!sent(&paused, 2 * SECOND, 2, beat()) && !sent(&operators, 2 * SECOND, 2, beat()));
+
         operators.answered(1, &Reply::HandedOver { to: NodeId(2) });
         assert!(sent(&operators, 0, 2, beat()), "it leads on");
         operators.changed_role(1);

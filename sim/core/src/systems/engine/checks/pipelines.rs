@@ -81,6 +81,7 @@ impl Pipelines {
         if message.envelope.session == 0 {
             return None; // The answer to a removed node that campaigns.
         }
+
         let to = message.envelope.to;
         let session = (message.envelope.term.0, to.incarnation.0, message.envelope.session);
         let to = to.node.0;
@@ -90,6 +91,7 @@ impl Pipelines {
             (pipeline.session, pipeline.streams, pipeline.sent) = (session, false, 0);
             pipeline.in_flight.clear();
         }
+
         let end = entries.last()?.id.index.0;
         if prev.index.0 < std::mem::replace(&mut pipeline.sent, end) {
             let again = format!(
@@ -98,6 +100,7 @@ impl Pipelines {
             );
             return super::broken(Property::Bounded, node, &again);
         }
+
         let (appends, bytes) = (
             pipeline.in_flight.len() as u64,
             pipeline.in_flight.iter().map(|(_, bytes)| bytes).sum::<u64>(),
@@ -156,6 +159,7 @@ impl Pipelines {
         };
         let (term, session) = (message.envelope.term.0, message.envelope.session);
         let Some(pipeline) = self.between(node, from) else { return };
+
         // An answer that only tells of a later term acknowledges nothing. A leader ignores that of
         // a removed node.
         if matched.0 > 0 {
@@ -163,10 +167,12 @@ impl Pipelines {
                 pipeline.acknowledged.max((term, message.envelope.from.incarnation, matched.0));
             pipeline.acknowledged_by_any = pipeline.acknowledged_by_any.max((term, matched.0));
         }
+
         if pipeline.session.0 != term {
             return;
         }
         while pipeline.in_flight.pop_front_if(|(end, _)| *end <= matched.0).is_some() {}
+
         let answers =
             matches!(message.body, Body::Appended { .. }) && pipeline.session.2 == session;
         if !pipeline.streams && answers && pipeline.in_flight.is_empty() {
@@ -239,12 +245,14 @@ mod tests {
             (1..9).all(|index| pipelines.sent(1, &append(1, index, 1)).is_none()),
             "the stream has not begun"
         );
+
         pipelines.took(1, 2, &appended(1, 8));
         assert!(
             pipelines.sent(1, &append(1, 9, 10)).is_none()
                 && pipelines.sent(1, &append(1, 10, 90)).is_none()
         );
         assert!(pipelines.clone().sent(1, &append(1, 11, 0)).is_some());
+
         pipelines.took(1, 2, &appended(1, 9));
         assert!(pipelines.clone().sent(1, &append(1, 11, 0)).is_none(), "90 bytes are under way");
         let other = &mut pipelines.clone();
@@ -253,6 +261,7 @@ mod tests {
                 && other.sent(1, &append(2, 12, 0)).is_none(),
             "a new session"
         );
+
         pipelines.took(1, 2, &appended(1, 10));
         assert!(pipelines.sent(1, &append(1, 11, 100)).is_none());
         assert!(pipelines.sent(1, &append(1, 12, 0)).is_some(), "100 bytes are under way");

@@ -127,6 +127,7 @@ impl Count {
             .as_ref()
             .filter(is_calm)
             .map_or_else(Vec::new, |before| before.voters().to_vec());
+
         let is_old = |then_ns: u64| then_ns.saturating_add(timeout_ns) < at_ns;
         let due = self
             .commits
@@ -181,6 +182,7 @@ impl Quorums {
                 .0
                 .saturating_add(plan.engine.heartbeat.0.saturating_mul(3)),
         );
+
         let alone_ns = if plan.engine.check_quorum { timeout_ns } else { u64::MAX };
         Self {
             nodes: vec![count; nodes],
@@ -204,6 +206,7 @@ impl Quorums {
                 &format!("gives node {voter} a vote, which is silent or lacks committed entries"),
             );
         }
+
         let (before, voters) = (std::mem::take(&mut count.voters_before), members.voters());
         let is_heard = |id: &&NodeId| {
             id.0 == node
@@ -212,6 +215,7 @@ impl Quorums {
                     .get(position(id.0))
                     .is_some_and(|peer| peer.heard_ns + self.timeout_ns >= count.since_ns)
         };
+
         let removes = before.iter().any(|id| !voters.contains(id));
         if removes && voters.iter().filter(is_heard).count() * 2 <= voters.len() {
             return broken(
@@ -220,6 +224,7 @@ impl Quorums {
                 "removes a voter, and hears no quorum of the rest",
             );
         }
+
         if let Some(other) = members
             .members()
             .into_iter()
@@ -231,6 +236,7 @@ impl Quorums {
                 &format!("is wrong about whether node {other} is a witness"),
             );
         }
+
         if members.voters().iter().filter(|voter| members.is_witness(**voter)).count() * 2
             > members.voters().len()
         {
@@ -265,6 +271,7 @@ impl Quorums {
         else {
             return;
         };
+
         let Some(peer) = count.peers.get_mut(position(from)) else { return };
         peer.heard_ns = at_ns;
         match message.body {

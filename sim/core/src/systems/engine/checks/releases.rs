@@ -77,6 +77,7 @@ impl Releases {
             }
             _ => return None,
         };
+
         let (_, older) = self.heard.iter().find(|(by, _)| *by == node)?;
         broken(
             property,

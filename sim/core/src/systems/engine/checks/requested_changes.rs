@@ -78,9 +78,11 @@ impl RequestedChanges {
             .enumerate()
             .filter(|(_, order)| (order.node, order.at_ns) == (node, at_ns));
         let (Some((at, _)), None) = (now.next(), now.next()) else { return None };
+
         if *why == ChangeError::Replaced {
             return None; // It belongs to an earlier order.
         }
+
         // An earlier admin request that has waited for voters may fail in this instant, too. The
         // new one may then still be carried out.
         let may_be_late = matches!(why, ChangeError::Silent(_))
@@ -89,6 +91,7 @@ impl RequestedChanges {
         if order.may_fail(why) {
             return None;
         }
+
         broken(
             Property::Liveness,
             node,

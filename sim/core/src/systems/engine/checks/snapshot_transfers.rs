@@ -96,6 +96,7 @@ impl SnapshotTransfers {
         } else {
             return None;
         };
+
         broken(
             Property::Bounded,
             node,

@@ -141,6 +141,7 @@ impl Stability {
             Body::RequestPreVote { .. } | Body::RequestVote { .. } | Body::RequestEntries { .. }
         );
         known.candidate = is_candidate.then_some(from);
+
         match message.body {
             Body::Append { .. } | Body::Heartbeat { .. } if of >= term => {
                 known.leader = Some((from, at_ns))
@@ -392,6 +393,7 @@ mod tests {
             stability.clone().observed(170 * MS, 2, &adopted).is_none(),
             "no candidate brought the term"
         );
+
         stability.took(
             170 * MS,
             2,
@@ -399,6 +401,7 @@ mod tests {
             3,
             &message(2, 0, Body::RequestVote { last: LogId::default() }),
         );
+
         assert!(stability.observed(170 * MS, 2, &adopted).is_some());
         assert!(
             stability.sent(170 * MS, 2, &answer(3, true)).is_some(),
@@ -431,25 +434,30 @@ mod tests {
             stability.clone().observed(50 * MS, 1, &lost).is_none(),
             "its clock has jumped, early in the run"
         );
+
         stability.took(300 * MS, 1, 4, 2, &acknowledged(7));
         stability.took(350 * MS, 1, 4, 3, &acknowledged(6));
         assert!(stability.clone().observed(400 * MS, 1, &lost).is_some());
         assert!(stability.clone().observed(470 * MS, 1, &lost).is_none(), "node 2 is silent");
+
         stability.took(460 * MS, 1, 4, 2, &acknowledged(7));
         assert!(
             stability.clone().observed(470 * MS, 1, &lost).is_none(),
             "a repeated answer proves nothing"
         );
+
         let mut changed = stability.clone();
         changed.observed(
             460 * MS,
             1,
             &Observation::MembersChanged { index: LogIndex(9), is_joint: false },
         );
+
         let mut unseen = changed.clone();
         let three = Configuration::of_voters([1, 2, 3].map(NodeId)).expect("three voters");
         [2, 3].into_iter().for_each(|from| unseen.took(460 * MS, 1, 4, from, &acknowledged(8)));
         assert!(unseen.observed(470 * MS, 1, &lost).is_none(), "the new members may need others");
+
         unseen.know_members(1, &three);
         assert!(unseen.observed(470 * MS, 1, &lost).is_some());
         changed.know_members(1, &three);

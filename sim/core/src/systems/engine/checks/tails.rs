@@ -80,11 +80,13 @@ impl Tails {
         {
             *named = matched.0.max(*named);
         }
+
         let Body::HeartbeatAck { tail, .. } = message.body else { return None };
         let &(term, named) = self.0.get(position(node))?;
         if term != message.envelope.term.0 || tail.0 <= named || tail.0 <= settled() {
             return None;
         }
+
         broken(
             Property::LogMatching,
             node,
@@ -110,11 +112,13 @@ mod tests {
         for (term, commit) in [(3, 9), (4, 5), (3, 9), (4, 2)] {
             tails.took(2, &of(term, Body::Heartbeat { commit: LogIndex(commit) }));
         }
+
         let answer =
             |tail| of(4, Body::HeartbeatAck { tail: LogIndex(tail), matched: LogIndex(0) });
         assert_eq!(tails.sent(2, &answer(5), || 0), None);
         assert_eq!(tails.sent(2, &answer(6), || 6), None);
         assert!(tails.sent(2, &answer(6), || 5).is_some());
+
         tails.begin_anew(2);
         tails.took(2, &of(4, Body::Heartbeat { commit: LogIndex(2) }));
         assert!(tails.sent(2, &answer(5), || 0).is_some());

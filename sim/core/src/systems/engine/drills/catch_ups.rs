@@ -78,6 +78,7 @@ pub(super) fn judge<M: StateMachine>(
     else {
         return Ok(());
     };
+
     let started = model.disk().clone();
     let is_witness = |members: &Configuration| members.is_witness(config.me.node);
     let has_been_witness = is_witness(&config.membership)
@@ -86,12 +87,14 @@ pub(super) fn judge<M: StateMachine>(
         // The tail may hold a change that a witness cannot follow.
         return if has_been_witness { Ok(()) } else { Err(format!("by entries: {error}")) };
     }
+
     let expected = model.node.applier().map(|applier| (script.last.index, applier.digest()));
     script.vary(&mut model);
     if script.snapshot.is_some() {
         full_disks::judge(model.disk(), &config, machine, (script.last, key))
             .map_err(|error| format!("on a disk that stays full: {error}"))?;
     }
+
     let trial = |mishap: Option<(usize, Mishap)>| {
         let mut node = LoneNode::boot(&started, &script.config, machine, key);
         node.mishap = mishap;
@@ -105,6 +108,7 @@ pub(super) fn judge<M: StateMachine>(
             None => format!("without a mishap: {error}"),
         })
     };
+
     let operations = trial(None)?;
     (0..TRIALS)
         .try_for_each(|number| trial(draw_mishap(&operations, mix(key, number, 0, 0, 1))).map(drop))
@@ -120,6 +124,7 @@ fn draw_mishap(operations: &[OpKind], key: u64) -> Option<(usize, Mishap)> {
             kinds.push(*kind);
         }
     }
+
     let kind = kinds[pick(0, kinds.len())?];
     let places: Vec<usize> =
         (0..operations.len()).filter(|place| operations[*place] == kind).collect();
@@ -151,6 +156,7 @@ impl Script {
         }) {
             return None;
         }
+
         let (end, term) = (core.log().last(), core.hard_state().term.next());
         let kept = core
             .log()
@@ -204,19 +210,23 @@ impl Script {
             };
             self.send(node, former, Body::Snapshot { part: Box::new(part) })?;
         }
+
         node.jobs = [Jobs::Run, Jobs::Last, Jobs::Wait][usize::try_from(node.draw(3)).unwrap_or(0)];
         if node.draw(2) == 0 {
             self.send(node, self.last.term, Body::Heartbeat { commit: self.kept.index })?;
         }
+
         // The one mishap may spoil the first attempt.
         let has_caught_up = self.catch_up(node)? || has_mishap && self.catch_up(node)?;
         if !has_caught_up {
             return Err("does not catch up and take a snapshot".to_owned());
         }
+
         if !has_mishap {
             node.node.audit_idle().and_then(|()| node.node.audit_files(node.disk().names()))?;
         }
         node.restart(true);
+
         // The mishap may still come, and cost one heartbeat.
         for _ in 0..2 {
             node.settle()?;
@@ -257,6 +267,7 @@ impl Script {
                 .map(usize::try_from);
             let bytes = file.slice(from.unwrap_or(0)..to.unwrap_or(0));
             let heard = node.told.len();
+
             // Halfway, the leader begins a new replication session. It ignores the answers of the
             // old one.
             session = session.max(u32::from(offset >= file_bytes / 2));
@@ -270,6 +281,7 @@ impl Script {
             if sent >= stalls_for {
                 take_steps(node)?;
             }
+
             for told in &node.told[heard..] {
                 match told {
                     Effect::Send {
@@ -286,6 +298,7 @@ impl Script {
                 }
             }
         }
+
         Err(format!(
             "gets {SENT_MAX} parts of a snapshot, and still asks for offset {offset} of \
              {file_bytes}"

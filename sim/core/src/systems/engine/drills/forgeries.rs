@@ -28,6 +28,7 @@ pub(crate) fn judge(core: &Core, cluster: ClusterId, now: LocalTime) -> Result<(
     else {
         return Ok(());
     };
+
     let from = Peer { node: sender, incarnation: core.membership().incarnation(sender) };
     // A sender may know a later incarnation than the receiver does.
     let to = Peer { node: me, incarnation: Incarnation(u32::MAX) };
@@ -78,6 +79,7 @@ fn misaddressed(honest: Envelope) -> Vec<Forgery> {
             Refusal::UnknownSender,
         ),
     ];
+
     if let Some(former) = from.incarnation.0.checked_sub(1) {
         let envelope =
             Envelope { from: Peer { incarnation: Incarnation(former), ..from }, ..honest };
@@ -136,6 +138,7 @@ fn unasked(core: &Core, honest: Envelope) -> Vec<Forgery> {
     if core.hard_state().vote != Some(honest.to.node) {
         forgeries.push((honest, VOTE, Refusal::Unasked));
     }
+
     match core.role() {
         Role::Leader(leader) => forgeries.push((
             Envelope { round: leader.round + 1, ..honest },

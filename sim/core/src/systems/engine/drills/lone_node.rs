@@ -202,6 +202,7 @@ impl<'a, M: StateMachine> LoneNode<'a, M> {
             }
             Some(Mishap::WrongRead) | None => {}
         }
+
         let Some(Completed { issued, mut result, .. }) = self.device.complete() else { return };
         self.must_halt |= result.is_err() && issued.what == DiskOp::SyncDir;
         self.operations.push((discriminant(&issued.what), self.node.is_of_snapshot(issued.op)));
@@ -251,6 +252,7 @@ impl<'a, M: StateMachine> LoneNode<'a, M> {
                 effect => self.told.push(effect),
             }
         }
+
         match halt {
             None => Ok(()),
             Some(reason) if !self.may_halt && self.full_until_boot < Some(self.boots) => Err(self

@@ -32,6 +32,7 @@ pub(super) fn judge(disk: DiskCopy, before: &Recovered, key: u64) -> Result<(), 
         ops.iter().try_for_each(|op| disk.demand(op).map(drop))?;
         judge_repair(disk, before).map_err(|error| format!("after {mishap}, {error}"))?;
     }
+
     lose_log(disk.clone(), before)?;
     let mut of_another = disk;
     match key % 3 {
@@ -68,6 +69,7 @@ fn draw(disk: &mut DiskCopy, below: impl Fn(u64, usize) -> usize) -> (String, Ve
     let among = if below(7, 2) == 0 { sectors } else { sectors.min(LAST_SECTORS) };
     let [sector, other] =
         [sectors - 1 - below(1, among), below(2, sectors)].map(|sector| sector * SECTOR_BYTES);
+
     // Headers are at the beginning of sectors.
     let byte = sector + below(3, SECTOR_BYTES >> below(4, 4));
     let write = |offset: usize, bytes: &[u8]| {
@@ -77,6 +79,7 @@ fn draw(disk: &mut DiskCopy, below: impl Fn(u64, usize) -> usize) -> (String, Ve
             bytes: Bytes::copy_from_slice(bytes),
         }]
     };
+
     match below(5, 9) {
         0 => (format!("the removal of {name}"), vec![DiskOp::Remove { file }]),
         1 if at < newest || disk.options.preallocate => {
@@ -153,6 +156,7 @@ pub(super) fn judge_repair(disk: DiskCopy, before: &Recovered) -> Result<(), Str
         (&repaired.recovered, |recovered: &Recovered| (recovered.log.head(), recovered.log.last()));
     same("term and vote", after.hard_state, before.hard_state)?;
     same("the ends of the log", ends(after), ends(before))?;
+
     for ((id, found), (former, expected)) in after.log.iter().zip(before.log.iter()) {
         if id != former
             || matches!(

@@ -74,6 +74,7 @@ impl<S: Subject> EngineHooks<S> {
         {
             return;
         }
+
         self.drills += 1;
         let judge = |disk: &Disk| {
             drill(&self.copy_of(node, disk), key)?;
@@ -86,6 +87,7 @@ impl<S: Subject> EngineHooks<S> {
             catch_ups::judge(disk, &self.configs[&node], &|| self.subject.machine(), key)
                 .map_err(|error| format!("a catch-up {error}"))
         };
+
         if let Some(Err(error)) = cx.with_disk(node, judge) {
             let found = format!("a drill with a copy of the disk of node {node}: {error}");
             drill_fails(cx, "crashed-disk", node, Violation::new(Property::Recoverability, found));
@@ -117,10 +119,12 @@ impl<S: Subject> EngineHooks<S> {
             {
                 continue;
             }
+
             audit_frame(cx, NodeId(node), &op);
             if !self.steps.picks(node, &op, key) {
                 continue;
             }
+
             let judge = |disk: &_| {
                 outages::judge(self.copy_of(NodeId(node), disk), &op, !cx.plan.engine.database, key)
             };
@@ -172,10 +176,12 @@ fn drill(crashed: &DiskCopy, key: u64) -> Result<(), String> {
             format!("after rot before a torn write, and starts that failed or lost power, {error}")
         })?;
     }
+
     if repaired.plan.remedies.is_empty() {
         revival::judge(crashed.clone(), &repaired.recovered)
             .map_err(|error| format!("in a revival, {error}"))?;
     }
+
     // The first start has removed the segments that it took for needless.
     let mut disk = repaired.disk;
     let again = disk
@@ -186,6 +192,7 @@ fn drill(crashed: &DiskCopy, key: u64) -> Result<(), String> {
         &again.published,
         &repaired.recovered.published,
     )?;
+
     // The files that a start has removed may come back.
     disk.disk.lose_unsynced();
     mishaps::judge(disk, &Recovered { hard_state: again.hard_state, ..repaired.recovered }, key)
@@ -203,9 +210,11 @@ fn interrupt_starts(mut disk: DiskCopy, key: u64) -> Result<(), String> {
         }
         disk.start_until(between(mix(key, number, 0, 1, 0), 1, 4), mix(key, number, 0, 2, 0));
     }
+
     let found = disk.start().map_err(|error| format!("a start refuses the log: {error}"))?;
     let snapshots = |recovered: &Recovered| BTreeSet::from_iter(recovered.snapshots.clone());
     same("the snapshots", snapshots(&found), snapshots(&expected))?;
+
     // A frame and its backup may have rot in different sectors. A torn write of one over the other
     // can then heal the frame.
     let has_new_damage =

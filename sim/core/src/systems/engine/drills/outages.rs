@@ -129,6 +129,7 @@ pub(super) fn judge(
     }
     let mut without = disk.clone();
     without.disk.lose_unsynced();
+
     let without = match without.start() {
         Err(StoreError::NoLog { .. }) => return Ok(()), // The first segment is being made.
         started => started.map_err(|error| {
@@ -171,6 +172,7 @@ fn trial(
     for number in 0..starts {
         disk.start_until(between(mix(key, number, 0, 1, 0), 1, 4), mix(key, number, 0, 2, 0));
     }
+
     let recovered = disk.start().map_err(|error| format!("a start refuses the log: {error}"))?;
     let found = facts(&recovered);
     if !expected.contains(&found) {
@@ -178,6 +180,7 @@ fn trial(
             "found {found:?} as term, vote and ends of the log, expected one of {expected:?}"
         ));
     }
+
     same("the entry before the log", recovered.log.head(), recovered.purged)?;
     if recovered.log.is_damaged() {
         return Err("found damaged entries, and nothing has rotted".to_owned());
@@ -190,6 +193,7 @@ fn trial(
             recovered.purged
         ));
     }
+
     let is_whole =
         |last| read_snapshot::<SnapshotFault>(last, &mut |op| disk.execute(op), |_| Ok(())).is_ok();
     let mut covering = recovered

@@ -30,6 +30,7 @@ pub(super) fn judge(mut disk: DiskCopy) -> Result<Option<Repaired>, String> {
             }
         }
     };
+
     if let Some(remedy) = plan.remedies.first() {
         same("the error of a start", disk.start().err().as_ref(), Some(&remedy.against))?;
     }
@@ -40,6 +41,7 @@ pub(super) fn judge(mut disk: DiskCopy) -> Result<Option<Repaired>, String> {
         };
         ops.iter().try_for_each(|op| disk.demand(op).map(drop))?;
     }
+
     let recovered =
         disk.start().map_err(|error| format!("a start refuses the repaired log: {error}"))?;
     compare(&plan.forecast, &recovered)?;

@@ -150,6 +150,7 @@ impl Judge {
             changed_at: (0..plan.nodes).map(|_| 0).collect(),
             lives: (0..plan.nodes).map(|_| Incarnation(0)).collect(),
         };
+
         Self {
             sight: Sight::new(plan, watch),
             nodes,
@@ -253,6 +254,7 @@ impl Judge {
         if matches!(message.body, Body::Greeting { .. }) {
             return self.check_rare(at, Fact::Greets(message));
         }
+
         match message.body.promise() {
             Promise::Vote => {
                 self.see(at, &Seen::VoteSent { node, term, candidate: message.envelope.to.node.0 })
@@ -405,6 +407,7 @@ impl<S: StateMachine> Observer<Node<S>> for Judge {
             // Only their effects are judged.
             _ => {}
         }
+
         self.sight.event(at_ns, &event);
         if let Some((step, node)) = triggers::step(&event) {
             self.sight.happened(step, node);

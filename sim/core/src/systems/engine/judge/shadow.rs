@@ -202,6 +202,7 @@ impl ShadowLog {
         if common < before.log.len() {
             report(Seen::DurableTruncate { node, last_index: common as u64 });
         }
+
         let mut is_known = true;
         for (index, (term, hash)) in (1..).zip(self.log.iter()).skip(common) {
             match ((*term, *hash) != UNKNOWN, is_known) {
@@ -213,6 +214,7 @@ impl ShadowLog {
             }
             is_known = (*term, *hash) != UNKNOWN;
         }
+
         if self.hard != before.hard {
             report(Seen::DurableVote {
                 node,
@@ -254,6 +256,7 @@ impl ShadowLog {
                 // else.
                 return None;
             }
+
             let before = reader;
             match reader.check(rest) {
                 // The next segment continues from the position before the seal.
@@ -291,6 +294,7 @@ impl ShadowLog {
         if let Record::Purge { through } = &record {
             self.head = through.index.0;
         }
+
         match record {
             Record::HardState(hard) => {
                 self.hard = hard;

@@ -73,16 +73,19 @@ fn a_running_node_heeds_each_message_or_has_a_reason() {
     judge.arrived(at(1, 2), 3, &heartbeat);
     judge.arrived(at(2, 1), 3, &heartbeat);
     assert_eq!(property(&judge), None, "nodes that read their disks heed nothing");
+
     judge.sight.cluster.came_up(2, 0);
     judge.arrived(at(2, 2), 3, &heartbeat);
     judge.arrived(at(2, 1), 3, &heartbeat);
     assert_eq!(property(&judge), None, "a start that has not greeted is not heard");
+
     judge.nodes.admissions.admitted(2, 3, Some(heartbeat.envelope.boot));
     judge.arrived(at(3, 2), 3, &heartbeat);
     let mut other = judge.clone();
     other.observed(at(4, 2), &Observation::Refused { reason: Refusal::JustStarted });
     other.arrived(at(5, 1), 3, &heartbeat);
     assert_eq!(property(&other), None);
+
     let mut other = judge.clone();
     other.observed(at(4, 2), &Observation::Refused { reason: Refusal::Malformed });
     assert_eq!(property(&other), Some(Property::Liveness));

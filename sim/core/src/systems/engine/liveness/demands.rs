@@ -91,6 +91,7 @@ impl<S: Subject> EngineHooks<S> {
         if cx.plan.engine.witnesses == 0 {
             return true;
         }
+
         // A node that has just been started has not read its disk yet.
         let head_and_last = |node: &NodeId| {
             let of = |process: &Node<S::Machine>| {
@@ -102,6 +103,7 @@ impl<S: Subject> EngineHooks<S> {
                 || cx.judge.nodes.shadow(node.0).map(|shadow| (shadow.head, shadow.last_index()));
             cx.with_process(*node, of).flatten().or_else(on_disk).unwrap_or_default()
         };
+
         let heads = quorum
             .iter()
             .filter(|node| is_witness(cx.plan, **node))
@@ -141,6 +143,7 @@ impl<S: Subject> EngineHooks<S> {
             let can_answer = |node: &NodeId| *node == leader || !is_left_behind(cx, *node);
             cx.clients.asked = cx.clients.asked.iter().copied().filter(can_answer).collect();
         }
+
         // The followers of an older leader may send their readers to it.
         let takes_reads =
             cx.plan.engine.follower_reads && self.may_run_older_release(cx.plan, leader);
@@ -325,6 +328,7 @@ pub(crate) fn is_left_behind<S: Subject>(cx: &Context<'_, S>, node: NodeId) -> b
     let purged = |other| {
         cx.with_process(other, |process| Some(process.core()?.log().head().index.0)).flatten()
     };
+
     // Entries after its commit index may belong to a leader that has failed.
     let committed =
         || cx.with_process(node, |process| Some(process.core()?.commit_index().0)).flatten();

@@ -135,6 +135,7 @@ fn audited<S: Subject>(cx: &Context<'_, S>, is_idle: bool) -> Option<Box<Violati
         }
         process.audit().and_then(|()| if is_idle { process.audit_idle() } else { Ok(()) })
     };
+
     cx.node_ids().find_map(|node| {
         let error = cx
             .with_process(node, audit)?

@@ -45,6 +45,7 @@ pub(super) fn violation(node: NodeId, stats: &Stats, garbled: u64) -> Option<Box
         );
         return Some(Violation::new(Property::Bounded, found));
     }
+
     let (malformed, impostors) = (stats.malformed, stats.impostors);
     (malformed > garbled || impostors > 0).then(|| {
         let found = format!(

@@ -124,10 +124,12 @@ async fn work(client: ClusterClient<SimEnv>, env: SimEnv, worker: u64, records: 
             },
             () = env.sleep_until(dropped_at) => Outcome::Unknown,
         };
+
         let (returned_at, input) = (env.shared.now_ns(), Input { key: Bytes::new(), action });
         records.add(Operation { id: 0, client: worker, input, outcome, invoked_at, returned_at });
         env.sleep_until(env.now().plus_ns(between(draw >> 8, MS, 20 * MS))).await;
     }
+
     if records.working.fetch_sub(1, Relaxed) == 1 {
         let all = client.query(ALL).await.expect("a leader: the storm is over");
         *lock(&records.added) = Some(all.chunks_exact(8).map(number).collect());
@@ -174,6 +176,7 @@ impl Storm {
             raft.limits.sessions_max = 2;
             (id, NodeConfig { raft, machine: Sum::default() })
         };
+
         let settings = Settings {
             links: LinkWeather::calm(MS, 10 * MS),
             client_links: LinkWeather::calm(MS, 10 * MS),
@@ -219,6 +222,7 @@ impl Storm {
         let draw = |field| mix(seed, number, 0, 0, field);
         let (kind, lasts_ns) = (draw(1) % 5, between(draw(2), 50 * MS, 1_500 * MS));
         let Some(leader) = self.seen.leader else { return self.pass(lasts_ns) };
+
         let others: Vec<NodeId> = (1..=NODES).map(NodeId).filter(|node| *node != leader).collect();
         let (at, clients) = (self.arena.position(leader).expect("a node"), self.arena.hosts.len());
         match kind {
@@ -227,6 +231,7 @@ impl Storm {
             3 => others.iter().for_each(|other| self.cut(leader, *other, true)),
             _ => assert!(self.arena.shared.reset(at, clients) > 0 || self.seen.leaders > 0),
         }
+
         self.pass(lasts_ns);
         match kind {
             0 | 1 => assert!(self.arena.start(leader, &mut self.seen)),
@@ -257,6 +262,7 @@ fn settle(
         sum += amount;
         assert_eq!(sums.insert(*amount, sum), None, "{amount} was added twice");
     }
+
     let settle =
         |operation: Operation<Input, Output>| match (&operation.outcome, &operation.input.action) {
             (Outcome::Unknown, Action::Add { amount }) => match sums.get(amount) {
@@ -295,11 +301,13 @@ fn every_command_is_carried_out_once_whoever_leads() {
             );
             storm.pass(100 * MS);
         }
+
         let operations = std::mem::take(&mut *lock(&records.operations));
         unknown +=
             operations.iter().filter(|operation| operation.outcome == Outcome::Unknown).count();
         answered +=
             operations.iter().filter(|operation| operation.outcome.output().is_some()).count();
+
         let added = lock(&records.added).take().unwrap_or_default();
         let history =
             History::new(settle(operations, &added, storm.arena.now())).expect("a history");
@@ -309,6 +317,7 @@ fn every_command_is_carried_out_once_whoever_leads() {
         leaders += storm.seen.leaders;
         repetitions += storm.seen.repetitions;
     }
+
     println!(
         "{answered} answered, {unknown} unknown, {leaders} leaders, {repetitions} repetitions"
     );
@@ -316,6 +325,7 @@ fn every_command_is_carried_out_once_whoever_leads() {
         leaders > 5 * seeds && repetitions > 5 * seeds,
         "{leaders} leaders, {repetitions} repetitions"
     );
+
     let (least_answered, least_unknown) = squall_effort::pick((100, 0), (1_000, 50));
     assert!(
         answered > least_answered && unknown > least_unknown,

@@ -42,6 +42,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         else {
             return false;
         };
+
         let boot = self.next_boot(at);
         self.trace.emit_slowly(self.shared.now_ns(), observer, WorldEvent::Booted { node, boot });
         let peers: BTreeMap<NodeId, String> =
@@ -51,6 +52,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         (host.status, host.is_older, host.started_ns) =
             (Status::Up, is_older, self.shared.now_ns());
         host.server = Arc::default();
+
         let config = ServerConfig {
             limits: limits(&host.config.raft, self.driver, is_older),
             node: host.config.clone(),
@@ -58,6 +60,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
             listen: env::address(at),
             peers,
         };
+
         let apply_time = (host.config.raft.cluster, host.config.raft.apply_time_ns);
         let queue = if self.driver.is_some_and(|driver| driver.is_tight) {
             Queue::OfLog(Arc::default())
@@ -71,6 +74,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
             apply_time,
             queue,
         };
+
         let (slot, persisted, shared) =
             (Arc::clone(&host.server), Arc::clone(&host.persisted), Arc::clone(&self.shared));
         let handle = self.runtime.handle();
@@ -99,6 +103,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         let now_ns = self.shared.now_ns();
         let clock = Clock::new(now_ns, origin_ns, self.shared.clock(at).rate_ppm());
         self.shared.set_clock(at, clock);
+
         let mut machine = self.shared.machine(at);
         machine.device.begin_boot(host.boot.0);
         machine.pending_ops = DiskOps::default();
@@ -121,6 +126,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         if host.status != Status::Up || draw.is_multiple_of(2) {
             return;
         }
+
         self.audit_counters(at);
         let server = lock(&self.hosts[at].server).take();
         let Some(server) = server else { return };
@@ -134,6 +140,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         if let Some(violation) = audit::shutdown(node, shutdown, had_time, busy) {
             self.violation.get_or_insert(violation);
         }
+
         // The last answers are still on their way.
         let latency = Duration::from_nanos(self.base.latency_max_ns) + BURIAL;
         self.runtime.block_on(async move { madsim::time::sleep(latency).await });
@@ -146,6 +153,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
             );
             self.violation.get_or_insert_with(|| Violation::new(Property::ExactlyOnce, found));
         }
+
         if is_heard && shutdown.drained && lost > 0 {
             let found = format!(
                 "found {lost} requests without an answer after a shutdown of node {node}, which \
@@ -312,6 +320,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
                 self.hosts.iter().map(|host| &host.config.raft),
             )
         });
+
         self.counters.requests += 1;
         let (now_ns, to) = (self.shared.now_ns(), cluster.believed_leader());
         let event = WorldEvent::Requested {
@@ -322,6 +331,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
             fate: Fate::default(),
             due_ns: now_ns,
         };
+
         self.trace.emit_slowly(now_ns, observer, event);
         cluster.ask(client, handle, request, timeout_ns);
         true
@@ -345,10 +355,12 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         let (Some(source), Some(target)) = (self.position(from), self.position(to)) else {
             return false;
         };
+
         let cuts = self.cuts.entry((source, target)).or_default();
         let Some(now) = (if cut { cuts.checked_add(1) } else { cuts.checked_sub(1) }) else {
             return false;
         };
+
         *cuts = now;
         let (source, target) = (self.hosts[source].madsim, self.hosts[target].madsim);
         if now == 0 {
@@ -394,6 +406,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         let (Some(source), Some(target)) = (self.position(from), self.position(to)) else {
             return false;
         };
+
         self.note_inexpressible(&weather);
         self.weather.insert((source, target), weather);
         let beyond = |ns: u64| ns.saturating_sub(self.base.latency_min_ns);

@@ -77,6 +77,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         self.network().update_config(|config| config.send_latency = LATENCY..2 * LATENCY);
         self.shared.change_clock(at, |clock, now_ns| clock.set_rate(now_ns, RATE_PPM_TRUE));
         self.shared.machine(at).has_flaky_sockets = false;
+
         let limits = limits(&host.config.raft, self.driver, host.is_older);
         self.wait(limits.idle_ns + limits.keepalive_ns);
         let receive = |visitor: Visitor| {
@@ -114,6 +115,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         self.shared.machine(at).has_deaf_peers = visitor.is_deaf;
         let visit = self.as_client(visit(env::address(at), visitor, Duration::from_nanos(beat_ns)));
         self.shared.machine(at).has_deaf_peers = false;
+
         let (was_greeted, stayed) = visit.map_err(|error| format!("cannot be reached: {error}"))?;
         if stayed > Duration::from_nanos(max_ns + SLACK_NS) {
             Err(format!("keeps the connection, expected its end within {max_ns} ns"))
@@ -247,6 +249,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         self.runtime.handle().pause(host.madsim);
         gateway.ask(ClientId(0), RequestHandle(0), Request::Members);
         self.wait(limit_ns);
+
         let (unanswered, dials) = (gateway.unanswered(), self.shared.dials().count(at));
         self.wait(gateway::dial_ns_max(&host.config.raft));
         self.runtime.handle().resume(host.madsim);
@@ -269,6 +272,7 @@ async fn visit(address: String, visitor: Visitor, beat: Duration) -> io::Result<
         say(&mut stream, &visitor.says).await?;
         crowd.push(stream);
     }
+
     let mut stream = TcpStream::connect(&address).await?;
     say(&mut stream, &visitor.says).await?;
     let time = TimeHandle::current();

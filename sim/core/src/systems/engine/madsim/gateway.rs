@@ -130,6 +130,7 @@ impl Gateway {
         let (counts, is_admin) = (Arc::clone(&self.counts), is_patient(&request));
         counts.waiting(is_admin).fetch_add(1, Relaxed);
         counts.unsent.fetch_add(1, Relaxed);
+
         let machine = self.machine;
         self.clients.spawn(async move {
             counts.unsent.fetch_sub(1, Relaxed);

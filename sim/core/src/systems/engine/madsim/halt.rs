@@ -72,6 +72,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
                 .map_err(|error| format!("{when}, a client gets {error}"))
         };
         read("before")?;
+
         let fault = DiskFault::Errors {
             on: Kinds::ALL,
             error: DiskError::Io,
@@ -79,6 +80,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
             outside_atlas: false,
         };
         self.shared.machine(at).device.inflict(u32::MAX, fault);
+
         let ask = || {
             self.runtime
                 .block_on(async { timeout(limit, server.call(Request::Register)).await.ok() })
@@ -98,11 +100,13 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
                 ));
             }
         }
+
         let has_halted =
             self.runtime.block_on(async { timeout(limit, server.until_halted()).await.is_ok() });
         if !has_halted || server.halted().is_none() || server.why_halted().is_none() {
             return Err("its server does not say that it has halted".to_owned());
         }
+
         match ask() {
             Some(Reply::Refused(Refused::NotReady)) => read("afterwards"),
             other => Err(format!(

@@ -35,6 +35,7 @@ pub(super) fn limits(
     } else {
         defaults
     };
+
     let part_bytes = if has_short_parts { PART_BYTES_MIN } else { defaults.codec.part_bytes };
     let queue_max = drawn
         .map_or(usize::try_from(PEER_MESSAGES_MAX).unwrap_or(usize::MAX), |drawn| {

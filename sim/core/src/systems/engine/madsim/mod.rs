@@ -174,6 +174,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         let base = settings.links;
         let runtime = Runtime::with_seed_and_config(entropy.key(Owner::Executor, 0), config(&base));
         let disk_key = entropy.key(Owner::Disk, 0);
+
         // One machine more than there are nodes: all clients live on the last one.
         let machines = (0..=nodes.len() as u64)
             .map(|at| {
@@ -183,6 +184,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
                 ))
             })
             .collect();
+
         let dial_ns_max =
             nodes.iter().map(|(_, config)| gateway::dial_ns_max(&config.raft)).max().unwrap_or(0);
         let shared =
@@ -204,6 +206,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
                 persisted: Arc::default(),
             })
             .collect();
+
         let clients = machine(hosts.len());
         let env = SimEnv::of_clients(&shared, hosts.len());
         let gateways = hosts
@@ -264,6 +267,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         {
             return;
         }
+
         let is_at_rest = self.is_at_rest;
         let unanswered = |gateway: &Gateway| {
             gateway.unanswered() + if is_at_rest { gateway.unanswered_requests() } else { 0 }
@@ -276,6 +280,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
             }
             self.wait(100_000_000);
         }
+
         // A node that was started with a damaged disk may have halted meanwhile.
         if self
             .hosts
@@ -284,6 +289,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         {
             return;
         }
+
         if let Some(at) = open(&self.gateways) {
             let (node, count) = (self.hosts[at].id, unanswered(&self.gateways[at]));
             let found = format!(
@@ -292,6 +298,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
             );
             self.violation.get_or_insert_with(|| Violation::new(Property::Liveness, found));
         }
+
         let lost = lost(&self.gateways) - lost_before;
         if lost > 0 && is_calm {
             let found = format!(
@@ -299,6 +306,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
             );
             self.violation.get_or_insert_with(|| Violation::new(Property::Liveness, found));
         }
+
         // A removed node no longer hears the members, so it does not learn of their upgrades.
         let knows_older = |host: &&Host<M>| {
             let is_member = |node: &Node<M>| {
@@ -308,6 +316,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
                 server.look(|node| node.knows_older_release() && is_member(node))
             })
         };
+
         let is_older = self.hosts.iter().any(|host| host.is_older);
         if let Some(host) = self.hosts.iter().find(knows_older).filter(|_| !is_older) {
             let found = format!(
@@ -341,12 +350,14 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
                 (server.stats().connections + self.shared.dials().count(at), server.live_tasks())
             })
         };
+
         let timeout_ns = self
             .hosts
             .iter()
             .map(|host| host.config.raft.timing.election_timeout_max_ns)
             .max()
             .unwrap_or(0);
+
         // Nodes that have just restarted are still being dialled.
         self.wait(timeout_ns.saturating_mul(3).saturating_add(gateway::REDIAL_MAX_NS));
         let before: Vec<_> = self.hosts.iter().enumerate().map(look).collect();

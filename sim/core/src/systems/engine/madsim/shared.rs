@@ -276,6 +276,7 @@ impl Shared {
                     Bell::Run { token } => self.write(Entry::Woken { token }),
                 }
             }
+
             let next_ns = self.alarms().next_ns();
             let changed = self.alarms_changed.notified();
             match next_ns {

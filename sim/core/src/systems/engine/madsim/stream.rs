@@ -211,6 +211,7 @@ impl Stream {
             buffer.advance(len);
             return Poll::Ready(Ok(()));
         }
+
         if self.rest.is_empty() {
             std::task::ready!(self.poll_late(cx, extra_ns))?;
         }
@@ -218,6 +219,7 @@ impl Stream {
             std::task::ready!(Pin::new(late).poll(cx));
             self.late = None;
         }
+
         let len = self.rest.len().min(len_max);
         buffer.put_slice(&self.rest[..len]);
         self.rest.advance(len);

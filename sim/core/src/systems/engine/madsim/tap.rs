@@ -65,6 +65,7 @@ impl<M: StateMachine + Send + 'static> Tap<M> for Scribe<M> {
         if let Some(violation) = audit::time(self.node, now, self.shared.local_now(self.machine)) {
             self.shared.write(Entry::Violated(violation));
         }
+
         match input {
             Input::Message { from, message } => {
                 self.heard.insert(*from, now);

@@ -50,6 +50,7 @@ impl Transport {
                 return Ok(number);
             }
         }
+
         let label = message.label();
         let found = format!(
             "found `{}` of term {} up to index {} from node {from} at node {to}, expected only \

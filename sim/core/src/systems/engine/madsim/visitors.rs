@@ -189,6 +189,7 @@ fn members(client: &Hello, (from, to): (Peer, Peer), limits: &Limits) -> Vec<Vis
         Visitor { counter: |stats| stats.impostors, ..impostor },
         Visitor { pings: true, stays_ns: (frame_ns, frame_ns + limits.idle_ns), ..endless },
     ];
+
     // The server may first wait for its own dial, and it looks for silence only at its beats.
     let late_ns = limits.handshake_ns + limits.keepalive_ns;
     let late = |visitor: Visitor| Visitor {

@@ -147,10 +147,12 @@ impl<S: Subject> EngineHooks<S> {
                 _ => change.voters.push(node),
             }
         }
+
         let named = NodeId(1 + mix(key, 0, 2, 0, 0) % cx.plan.nodes);
         if members.contains(named) && !change.gone.contains(&named) {
             change = with_new_address(cx.plan, change, named, mix(key, leader.0, 3, 0, 0));
         }
+
         if cx.plan.engine.careless_operators {
             self.spoil(cx, change, leader, named, mix(key, leader.0, 4, 0, 0))
         } else {

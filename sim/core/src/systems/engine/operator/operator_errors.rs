@@ -212,6 +212,7 @@ impl<S: Subject> EngineHooks<S> {
         {
             return false;
         }
+
         // A node with a new folder may hear the wrong one of two clones first, and then refuses the
         // other one for ever.
         if *fault == DiskFault::Wipe
@@ -223,6 +224,7 @@ impl<S: Subject> EngineHooks<S> {
         {
             return false;
         }
+
         let operator_errors = self.operator_errors.of(node);
         operator_errors.may_forget |= damages_files && !operator_errors.is_edited;
         !(damages_files && operator_errors.is_edited)
@@ -255,6 +257,7 @@ impl<S: Subject> EngineHooks<S> {
                     (SlipKind::FirstMembers, self.edit_members(cx, node, &voters, is_free))
                 }
             };
+
             if let Some(happened) = happened {
                 cx.excuses(Excuse::UndetectableMistake, !happened);
                 cx.slipped(node, fault, kind, happened);
@@ -292,12 +295,14 @@ impl<S: Subject> EngineHooks<S> {
         if !(is_held || is_noticed && self.survives_damage(cx, node) || is_free) {
             return Some(false);
         }
+
         self.put_folder(
             cx,
             node,
             Folder { disk: tail.removed_from(&folder.disk)?, ..folder },
             false,
         );
+
         let operator_errors = self.operator_errors.of(node);
         (operator_errors.lost_batch, operator_errors.missed) =
             (tail.number(), last.filter(|_| !is_held).map_or(0, |last| last.index.0));
@@ -399,6 +404,7 @@ impl<S: Subject> EngineHooks<S> {
             return Some(false);
         }
         let original = self.folder(cx, node)?;
+
         // A node that has forgotten the member accepts the clone, and then refuses the original for
         // ever.
         let may_mislead = !is_free
@@ -407,6 +413,7 @@ impl<S: Subject> EngineHooks<S> {
                 .nodes
                 .iter()
                 .any(|(other, operator_errors)| *other != node.0 && operator_errors.may_forget);
+
         let is_allowed = backup.map(|backup| {
             !cx.excuses(Excuse::LostMemory, may_mislead) && self.impose(cx, node, backup, is_free)
         });
@@ -430,6 +437,7 @@ impl<S: Subject> EngineHooks<S> {
             cx.plan.faults.get(fault as usize)?.what,
             What::CloneMachine { age, .. } if age.low.0 > 0
         );
+
         // Nobody refuses a node that is no member. If it has joined again since, the clone has
         // become the member.
         let has_joined = self
@@ -464,6 +472,7 @@ impl<S: Subject> EngineHooks<S> {
                 && last_on_disk(cx, node) > 0
                 && !self.operator_errors.of(node).may_forget
         };
+
         if is_allowed || is_free {
             cx.reconfigure(node, |config| config.raft.membership = first);
             self.operator_errors.of(node).is_edited = true;

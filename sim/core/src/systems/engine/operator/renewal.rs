@@ -63,6 +63,7 @@ impl<S: Subject> EngineHooks<S> {
         else {
             return;
         };
+
         let id = NodeId(node);
         let leaders = leaders(cx);
         let members = leaders.iter().find_map(|leader| committed_members(cx, *leader));
@@ -98,6 +99,7 @@ impl<S: Subject> EngineHooks<S> {
             }
             Renewal::Back(_) => {}
         }
+
         cx.wake(
             cx.now_ns() + LOOK_EVERY_NS,
             RENEWAL_ALARM,

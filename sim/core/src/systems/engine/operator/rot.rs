@@ -145,6 +145,7 @@ mod tests {
                 items.iter(),
             ));
         }
+
         let (file, mut disk) = (SEGMENT.file_name(), Disk::default());
         let write =
             DiskOp::WriteSync { file: file.clone(), offset: 0, bytes: bytes.clone().into() };

@@ -34,6 +34,7 @@ impl<M: StateMachine> Copies<M> {
                 })?;
             }
         }
+
         let Some(successor) = self.followers().into_iter().find(can_lead) else { return Ok(()) };
         self.pass_interval()?;
         // A leadership transfer waits for the state machine, and that of a copy may wait for its
@@ -41,6 +42,7 @@ impl<M: StateMachine> Copies<M> {
         if self.nodes[&successor].0.applied() < self.nodes[&self.leader].0.applied() {
             return Ok(());
         }
+
         self.hand_over(successor)?;
         let replicas = self.followers().into_iter().filter(can_lead);
         if self.change(replicas.clone().fold(Change::default(), Change::learner))? {
@@ -105,6 +107,7 @@ impl<M: StateMachine> Copies<M> {
         else {
             return Ok(false);
         };
+
         let replies = self.ask(leader, Request::Change(change.clone()))?.replies;
         let is_done = |core: &Core| {
             *core.membership() == expected && core.present_members().0 <= core.commit_index()
@@ -114,6 +117,7 @@ impl<M: StateMachine> Copies<M> {
         {
             return Ok(true);
         }
+
         Err(format!(
             "node {leader} does not commit {change:?} at once; its answers are {replies:?}"
         ))

@@ -40,6 +40,7 @@ impl<M: StateMachine> Copies<M> {
                 cost.judge("a heartbeat interval", &round, 0)?;
             }
         }
+
         if let Some(query) = query {
             self.ask(self.leader, Request::Query { query: query.clone() })?
                 .judge("a read", &round, 0)?;
@@ -59,6 +60,7 @@ impl<M: StateMachine> Copies<M> {
                 cost.judge("a read at a follower", &with_question, 0)?;
             }
         }
+
         for follower in &followers {
             self.ask(*follower, Request::Register)?.judge("a refused command", &[], 0)?;
         }
@@ -100,6 +102,7 @@ impl Cost {
                 ));
             }
         }
+
         if self.disk_ops > disk_ops_max {
             return Err(format!(
                 "{what} costs {} disk operations, expected at most {disk_ops_max}",

@@ -47,6 +47,7 @@ fn idle_clusters_of_many_shapes_do_no_needless_work_and_carry_out_orders() {
         clients: [Kv(count: 2)],
         faults: [(when: At("700ms"), chance_ppm: 500_000, what: Members(Any))],
     )"#;
+
     let scenario = Scenario::parse("shapes.ron", text).expect("a valid scenario");
     let (seeds, mut judged) = (squall_effort::pick(12, 60), 0);
     for seed in 0..seeds {
@@ -87,6 +88,7 @@ fn copies(
         .chain([leader])
         .map(copy)
         .collect::<Option<_>>()?;
+
     Some(Copies {
         leader,
         nodes,
@@ -178,6 +180,7 @@ impl<M: StateMachine> Copies<M> {
             copy.handle(*now, input, &mut effects);
             cost.batches +=
                 usize::from(node == self.leader && copy.core().map(Core::durable_log) > durable);
+
             for effect in effects.drain() {
                 match effect {
                     Effect::Send { to, message } if self.nodes.contains_key(&to) => {

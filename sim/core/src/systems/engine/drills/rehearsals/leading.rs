@@ -101,6 +101,7 @@ impl Rehearsal {
             };
             self.answer(&asked, body);
         }
+
         for _ in 0..SNAPSHOTS {
             effects.extend(self.propose(&Bytes::new()).0);
             while let Some(effect) = effects.pop() {
@@ -120,6 +121,7 @@ impl Rehearsal {
             effects =
                 self.handle(Input::Snapshot(SnapshotInput::Kept { last, purge_to: last.index }));
         }
+
         let waits = matches!(
             self.core.role(),
             Role::Leader(leader) if leader.followers.iter().any(|(_, to)| to.snapshot().is_some())
@@ -145,6 +147,7 @@ impl Rehearsal {
             to: Some(silent),
             within_ns: self.facts.timeout_ns,
         }));
+
         // Earlier acknowledgements may complete a step of a change. Then other quorums count.
         while *self.core.membership() == members && !self.is_follower() {
             if self.core.commit_index() > before {
@@ -153,6 +156,7 @@ impl Rehearsal {
                     &format!("commits an entry that only the nodes {} have", list(&heard)),
                 );
             }
+
             match effects.pop() {
                 Some(Effect::ReadReady { ticket: TICKET, .. }) => {
                     return self.breaks(
@@ -195,6 +199,7 @@ impl Rehearsal {
         let Facts { heartbeat_ns, disk_stall_ns, uncommitted_bytes_max, .. } = self.facts;
         let len =
             usize::try_from(uncommitted_bytes_max / 4).ok().filter(|len| *len <= COMMAND.len());
+
         // Commands cannot reach a high limit. Then one of them is enough to stall the disk.
         let command = Bytes::from_static(&COMMAND[..len.unwrap_or(0)]);
         let (mut admitted, mut waits_since) = (0, None);
@@ -208,6 +213,7 @@ impl Rehearsal {
                     waits_since.get_or_insert(self.facts.now);
                 }
             }
+
             if self.core.deadline() <= self.facts.now {
                 effects.extend(self.handle(Input::Timer));
             }
@@ -216,6 +222,7 @@ impl Rehearsal {
                     effects.extend(self.acknowledge(&message));
                 }
             }
+
             if self.is_follower() {
                 break;
             }

@@ -67,6 +67,7 @@ pub(crate) fn judge(core: &Core, facts: Facts) -> Verdict {
     if core.awaits_entries() {
         return Ok(());
     }
+
     copy().begin_to_lead(&voters)?;
     copy().campaign_among_too_few()?;
     if let Some(lost) = core.log().lost_behind(core.commit_index()) {
@@ -75,6 +76,7 @@ pub(crate) fn judge(core: &Core, facts: Facts) -> Verdict {
     let (Some(one), Some(other)) = (voters.first().copied(), voters.last().copied()) else {
         return Ok(());
     };
+
     let mut rehearsal = copy();
     rehearsal.on_earlier_term(one)?;
     rehearsal.vote(one)?;
@@ -165,6 +167,7 @@ impl Rehearsal {
         let Some(earlier) = term.0.checked_sub(1).filter(|earlier| *earlier > 0).map(Term) else {
             return Ok(());
         };
+
         let append = Body::Append { prev: last, entries: Entries::default(), commit: LogIndex(0) };
         for body in [
             Body::RequestPreVote { proposed: term, last },
@@ -193,6 +196,7 @@ impl Rehearsal {
             (term, index),
             (term + 1, 1),
         ];
+
         for (term, index) in ends.into_iter().filter(|(term, index)| (*term == 0) == (*index == 0))
         {
             let (last, is_due) = (
@@ -238,6 +242,7 @@ impl Rehearsal {
         if self.core.log().is_damaged() {
             return self.seek_in_vain(leader);
         }
+
         let is_voter = self.core.membership().is_voter(self.me);
         let mut left_alone = self.clone();
         left_alone.wait_for_deadline();
@@ -302,6 +307,7 @@ impl Rehearsal {
         if self.core.lacks_state() {
             return self.breaks(Liveness, "campaigns, and has lost its state");
         }
+
         // A candidate may have earlier grants, and continue with them.
         let is_new = effects
             .iter()
@@ -313,6 +319,7 @@ impl Rehearsal {
                 )
             })
         };
+
         let mut voters = members
             .members()
             .into_iter()
@@ -322,6 +329,7 @@ impl Rehearsal {
                 .breaks(Liveness, &format!("campaigns, and does not ask the voter {voter}"));
         }
         let Some((heard, silent)) = self.too_few().filter(|_| is_new) else { return Ok(()) };
+
         if matches!(self.core.role(), Role::PreCandidate(_)) {
             let term = self.term();
             let grant = |proposed| Body::PreVote { proposed, granted: true };
@@ -335,12 +343,14 @@ impl Rehearsal {
             }
             effects = self.receive(silent, term, grant(term.next()));
         }
+
         self.write(&effects);
         let (term, vote) = (self.term(), Body::Vote { granted: true });
         self.grant_twice(&heard, &vote);
         self.receive(silent, Term(term.0.saturating_sub(1)), vote);
         self.receive(silent, term, Body::PreVote { proposed: term.next(), granted: true });
         self.receive(silent, term, Body::Vote { granted: false });
+
         match self.core.role() {
             Role::Leader(_) => self.breaks(
                 ElectionSafety,
@@ -375,6 +385,7 @@ impl Rehearsal {
             }
             self.write(&effects);
         }
+
         // A candidate may have earlier answers, and continue with them.
         let term = Some(self.term()).filter(|term| *term > before)?;
         Some(

@@ -200,6 +200,7 @@ impl LoneStore {
             if let (Ok(DiskReply::Bytes(bytes)), true) = (&mut result, self.is_open) {
                 self.perhaps_spoil(bytes);
             }
+
             match self.wal.disk_done(issued.op, result, &mut self.started) {
                 Some(StoreEvent::Recovered(recovered)) => self.recovered(&recovered)?,
                 Some(StoreEvent::Durable(id)) => self.became_durable(id)?,

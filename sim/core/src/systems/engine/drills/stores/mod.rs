@@ -45,6 +45,7 @@ pub(super) fn judge(options: Options, key: u64) -> Result<(), String> {
     store.settle()?;
     append(&mut store, 4);
     store.settle()?;
+
     // A destroyed sector of the last frame looks like a torn write.
     begin_term(&mut store);
     store.settle()?;
@@ -80,6 +81,7 @@ fn take_step(store: &mut LoneStore) -> Result<(), String> {
         22 => store.fail_next_operation(),
         _ => {}
     }
+
     match store.draw(48) {
         0 => store.restart(false),
         1 => store.restart(true),
@@ -164,9 +166,11 @@ fn destroy_sector(mut store: LoneStore, id: LogId) -> Result<(), String> {
     let Some((segment, place)) = rot::find(store.disk(), RotPlace::Entry(id.index.0)) else {
         return Ok(());
     };
+
     let before = DiskCopy::of(store.disk(), store.options)
         .start()
         .map_err(|error| format!("a start refuses: {error}"))?;
+
     // The frame's header is in the sector of the payload, or shortly before it.
     let offset = (place.start / SECTOR).saturating_sub(store.draw(2)).max(1) * SECTOR;
     let bytes = Bytes::from(vec![if store.draw(2) == 0 { 0 } else { 0xa5 }; SECTOR_BYTES]);

@@ -58,6 +58,7 @@ impl Model {
                 ));
             }
         }
+
         if log.has_lost_members()
             != damaged.iter().any(|id| matches!(entry(*id).payload, Payload::Configuration(_)))
         {
@@ -68,6 +69,7 @@ impl Model {
                 "a start finds the log purged up to {purged}, and not the name of that snapshot"
             ));
         }
+
         Ok(Self {
             hard_state: *hard_state,
             purged: *purged,

@@ -35,6 +35,7 @@ impl<S: Subject> EngineHooks<S> {
         let snapshots = leader
             .and_then(|leader| cx.with_process(leader, Node::snapshots_under_way))
             .unwrap_or_default();
+
         for node in (1..=cx.plan.nodes).map(NodeId) {
             let is_fed = members.as_ref().is_none_or(|members| members.contains(node))
                 && self.is_healthy(cx, node);

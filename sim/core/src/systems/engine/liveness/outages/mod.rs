@@ -76,6 +76,7 @@ impl<S: Subject> EngineHooks<S> {
         if waits_for_clients && cx.clients.totals().writes_in_flight == 0 {
             return None;
         }
+
         if !waits_for_clients {
             outage.asked = leader.and(agreed);
         }
