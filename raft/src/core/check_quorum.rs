@@ -19,15 +19,14 @@
 //! The check runs when a heartbeat round is due, so it needs no timer of its own.
 //! Not here: the next election ([`super::election`]).
 
-use super::quorum;
 use super::role::{Leader, Role};
-use super::{Core, Effect, Output};
+use super::{Core, Effect, Output, quorum};
 use crate::observation::Observation;
 use crate::types::LocalTime;
 
 impl Core {
     /// A leader's timer: a heartbeat round, or the end of its leadership.
-    pub(super) fn lead_on(&mut self, now: LocalTime, out: &mut impl Output) {
+    pub(super) fn on_heartbeat_timeout(&mut self, now: LocalTime, out: &mut impl Output) {
         if self.is_useless() {
             self.become_follower(now, None, out);
         } else if self.has_lost_quorum(now) {

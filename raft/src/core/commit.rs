@@ -2,9 +2,8 @@
 //!
 //! Not here: the progress of the followers ([`super::progress`]); applying ([`crate::node`]).
 
-use super::quorum;
 use super::role::{Leader, Role};
-use super::{Core, Effect, Output};
+use super::{Core, Effect, Output, quorum};
 use crate::observation::Observation;
 use crate::types::LogIndex;
 
@@ -23,33 +22,25 @@ impl Core {
 
     /// The last index that is durable on a quorum, or the commit index if there is no later one.
     fn replicated(&self, leader: &Leader) -> LogIndex {
-        let me = self.config.me.node;
-        mutant!(
-            self.config,
-            HalfCommits | LeaderCountsUnsynced | LearnersCommit | RemovedLeaderCounts,
-            {
-                if let Some(replicated) = self
-                    .wrongly_replicated(leader)
-                    .or_else(|| self.replicated_with_strangers(leader))
-                {
-                    return replicated;
-                }
+        mutant!(self.config, HalfCommits | LeaderCountsUnsynced, return self.median(leader));
+        mutant!(self.config, LearnersCommit | RemovedLeaderCounts, {
+            if let Some(replicated) = self.replicated_with_strangers(leader) {
+                return replicated;
             }
-        );
+        });
 
-        // Only one acknowledgement of an entry completes the quorum. This cheap count rules out the
-        // others.
-        let is_beyond = |index: LogIndex| usize::from(index > self.commit);
-        let beyond: usize =
-            leader.followers.iter().map(|(_, progress)| is_beyond(progress.matched)).sum();
-        if beyond + is_beyond(self.io.log.index)
-            < quorum::majority(self.membership().voters().len())
-        {
+        // Most acknowledgements complete no quorum, which this cheap count shows.
+        let followers = leader.followers.iter();
+        let copies = followers.filter(|(_, progress)| progress.matched > self.commit).count()
+            + usize::from(self.io.log.index > self.commit);
+        if copies < quorum::majority(self.membership().voters().len()) {
             return self.commit;
         }
 
+        // The leader sends entries before its own fsync, so it counts only its durable ones.
+        // Otherwise A could commit an entry that only B has stored, lose its power, and elect C.
         let reached = |node| {
-            if node == me {
+            if node == self.config.me.node {
                 self.io.log.index.0
             } else {
                 leader.progress(node).map_or(0, |progress| progress.matched.0)
@@ -59,15 +50,22 @@ impl Core {
             .map_or(self.commit, LogIndex)
     }
 
-    /// Entries of earlier terms are never committed by counting replicas, because a later
-    /// leader may still overwrite them (figure 8). They are committed indirectly, together
-    /// with the first entry of the present term.
+    /// Returns whether replicas may be counted for this entry. That is unsafe for an entry of an
+    /// earlier term (paper, figure 8):
+    ///
+    /// 1. A appends `x` in term 2, and crashes.
+    /// 2. C appends `y` at the same index in term 3, and crashes.
+    /// 3. A leads term 4, and copies `x` to B. A quorum has `x` now.
+    /// 4. A crashes. B elects C, whose last term is higher, and C overwrites `x`.
+    ///
+    /// If B also has an entry of term 4, it refuses C. So `x` is committed together with that
+    /// entry.
     fn may_commit(&self, replicated: LogIndex) -> bool {
         mutant!(self.config, CommitOldTerm, return true);
         self.log.term_at(replicated) == Some(self.hard.term)
     }
 
-    /// Total length of the payloads after the commit index. It takes time for each of them.
+    /// Total length of the payloads after the commit index. The call visits each of these entries.
     pub(crate) fn uncommitted_bytes(&self) -> u64 {
         (self.commit.0 + 1..=self.log.last().index.0)
             .map(|index| self.log.payload_bytes(LogIndex(index)))

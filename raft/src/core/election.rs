@@ -1,7 +1,9 @@
 //! Elections (paper, §5.2 and §5.4.1): campaigning, voting, counting, taking over.
 //!
-//! A vote must survive a crash. So a candidate asks for votes when its vote for itself is durable,
+//! A vote must survive a crash. Otherwise B could vote for A, restart, and vote for C in the same
+//! term, so that both lead it. A candidate therefore asks for votes when its own vote is durable,
 //! and a voter answers when its grant is durable.
+//!
 //! Not here: the time to campaign and the pre-vote ([`super::pre_vote`]), requests that a voter
 //! ignores ([`super::stickiness`]), the work of the new leader ([`super::replication`]).
 
@@ -15,8 +17,8 @@ use crate::observation::{Observation, RoleKind};
 use crate::types::{IoId, LocalTime, LogId, NodeId};
 
 impl Core {
-    /// Starts an election in the next term. Voters that still hear a leader take part only if it
-    /// `is_transfer` over.
+    /// Starts an election in the next term. Voters that still hear a leader ignore it, unless it is
+    /// part of a leadership transfer.
     pub(super) fn campaign(&mut self, now: LocalTime, is_transfer: bool, out: &mut impl Output) {
         let election_at = self.draw_election_deadline(now);
         let me = self.config.me.node;
@@ -34,6 +36,7 @@ impl Core {
         self.observe_role(RoleKind::Candidate, out);
         out.push(Effect::Observe(Observation::Voted { term, candidate: me }));
         mutant!(self.config, VoteBeforeFsync, own_vote = IoId::NOTHING);
+
         let last = self.log.last();
         let request =
             if is_transfer { Body::RequestHandedVote { last } } else { Body::RequestVote { last } };
@@ -49,7 +52,14 @@ impl Core {
         }
     }
 
-    /// Decides about a vote in the present term; the candidate's term has been adopted.
+    /// Decides on a vote in the present term. The candidate's term has been adopted.
+    ///
+    /// The node does not ask whether it or the candidate is a voter, because its log may be
+    /// outdated:
+    ///
+    /// 1. The voters A and B commit the promotion of the learner C, which lacks that entry.
+    /// 2. A fails, and B campaigns. It needs two of the three votes.
+    /// 3. If C refused as a learner, nobody could ever lead and send it the entry.
     #[cold]
     pub(super) fn on_request_vote(
         &mut self,
@@ -59,12 +69,10 @@ impl Core {
         out: &mut impl Output,
     ) {
         let candidate = asked.from.node;
-        let free = self.hard.vote.is_none_or(|vote| vote == candidate);
-        let seeks_votes_itself = matches!(self.role, Role::Candidate(_) | Role::Leader(_));
-        let granted = free
-            && !seeks_votes_itself
-            && self.is_up_to_date(last)
-            && self.may_vote_as(asked.to.incarnation);
+        let has_vote_left = self.hard.vote.is_none_or(|vote| vote == candidate)
+            && !matches!(self.role, Role::Candidate(_) | Role::Leader(_));
+        let granted =
+            has_vote_left && self.is_up_to_date(last) && self.may_vote_as(asked.to.incarnation);
         mutant!(
             self.config,
             OnlyKnownVotersVote,
@@ -90,12 +98,18 @@ impl Core {
 
         let election_at = self.draw_election_deadline(now);
         self.postpone_election(election_at);
+
+        // A repeated request writes nothing, but the first grant may still be on its way to the
+        // disk.
         let after = self.everything_so_far();
         mutant!(self.config, VoteBeforeFsync, after = IoId::NOTHING);
         self.answer(asked, Body::Vote { granted }, after, out);
     }
 
     /// True if a log that ends in `last` contains all entries that could be committed (§5.4.1).
+    ///
+    /// The term counts before the index. A partitioned leader of an old term may have the longest
+    /// log, and still lack the entries that its successor has committed.
     pub(super) fn is_up_to_date(&self, last: LogId) -> bool {
         mutant!(self.config, UpToDateIgnoresTerm, return last.index >= self.log.last().index);
         last >= self.log.last() && self.is_fit_to_lead(last)
@@ -137,6 +151,8 @@ impl Core {
         let Role::Candidate(candidate) = &mut self.role else {
             return; // Late: the election is over.
         };
+
+        // The network may deliver a grant twice.
         let counted = candidate.granted.contains(&from);
         mutant!(self.config, DuplicateVoteCounts, counted = false);
         if !counted {
@@ -151,7 +167,7 @@ impl Core {
             return;
         }
         if self.log.is_damaged() {
-            self.seek_to_lead(now, out);
+            self.repair_before_leading(now, out);
         } else {
             self.become_leader(now, out);
         }

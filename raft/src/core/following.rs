@@ -18,14 +18,14 @@ impl Core {
         match &mut self.role {
             Role::Follower(follower) if follower.leader.is_none_or(|known| known == leader) => {
                 (follower.leader, follower.heard_at) = (Some(leader), now);
-                self.is_unfed = false;
+                self.is_outside_replication = false;
                 let election_at = self.draw_election_deadline(now);
                 self.postpone_election(election_at);
                 true
             }
             Role::PreCandidate(_) | Role::Candidate(_) => {
                 self.become_follower(now, Some(leader), out);
-                self.is_unfed = false;
+                self.is_outside_replication = false;
                 true
             }
             // Two leaders in one term: the sender breaks the protocol.
@@ -48,10 +48,11 @@ impl Core {
         if !self.follow(now, asked.from.node, out) {
             return;
         }
-        self.is_unfed = asked.session == 0;
+        self.is_outside_replication = asked.session == 0;
 
         let (prev, entries) = self.without_purged(prev, entries);
         if !self.log.holds(prev) {
+            // The hint lets the leader skip all entries of a conflicting term in one round trip.
             if self.is_reported(asked.session, prev.index) {
                 return;
             }
@@ -78,6 +79,8 @@ impl Core {
         }
         self.follow_commit(commit, end, out);
 
+        // An append without new entries waits too, because it may repeat one whose fsync is in
+        // flight.
         let after = self.everything_so_far();
         mutant!(
             self.config,
@@ -170,15 +173,16 @@ impl Core {
         self.persist(Persist::Truncate { last }, out);
     }
 
-    /// Commits the entries that the leader has committed, up to the end of this append. Entries
-    /// after its end may be another leader's.
+    /// Commits the entries that the leader has committed, up to the end of this append. Later
+    /// entries may be a deposed leader's: if this log has a stale entry 5, an append of entry 4
+    /// with the commit index 5 must not commit it.
     fn follow_commit(&mut self, commit: LogIndex, covered: LogIndex, out: &mut impl Output) {
         mutant!(self.config, CommitUnmatchedTail, covered = self.log.last().index);
         self.commit_to(commit.min(covered), out);
     }
 
-    /// Takes a heartbeat without answering it. Returns the last entry that is known to be equal to
-    /// the leader's, or `None` if the sender is refused.
+    /// Handles a heartbeat without answering it. Returns the last entry that is known to be equal
+    /// to the leader's, or `None` if the sender is refused.
     pub(super) fn take_heartbeat(
         &mut self,
         now: LocalTime,
@@ -192,9 +196,10 @@ impl Core {
         let (last, term) = (self.log.last(), self.hard.term);
         let Role::Follower(follower) = &mut self.role else { return None };
 
-        // The leader's word is not enough, because this disk may have lost what it had
-        // acknowledged. Only the leader makes entries of its term, so a log that ends in one is
-        // equal to the leader's. Otherwise only its appends of this boot have shown that.
+        // The leader's `matched` is not enough, because this disk may have lost entries that it had
+        // acknowledged. Only the leader makes entries of its term, so a log that ends in one
+        // matches the leader's. Any other log matches only as far as appends have shown since this
+        // node started.
         let equal = if last.term == term { last.index } else { LogIndex(0) };
         (follower.tail, follower.round) =
             (follower.tail.max(equal), asked.round.max(follower.round));
@@ -225,7 +230,7 @@ impl Core {
         self.answer(asked, Body::HeartbeatAck { tail, matched }, IoId::NOTHING, out);
         self.repeat_question(now, asked.from.node, out);
         if self.log.is_damaged() {
-            self.seek(now, Some(asked), out);
+            self.request_repair(now, Some(asked), out);
         }
         if self.lacks.is_some() || self.log.is_damaged() {
             self.ask_for_snapshot(asked, out);

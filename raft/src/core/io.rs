@@ -58,6 +58,7 @@ impl Io {
             (*all, *newest) = (0, 0);
             portions.clear();
         }
+
         let has_room = *all <= bytes_max.saturating_mul(2);
         if has_room {
             (*all, *newest) = (*all + bytes, *newest + bytes);
@@ -77,7 +78,8 @@ struct Admitted {
     newest: u64,
 }
 
-/// So many portions are as much as `uncommitted_bytes_max`.
+/// A portion is an eighth of `uncommitted_bytes_max`. That keeps the queue short, and overestimates
+/// the disk's backlog only by about one portion.
 const PORTIONS: u64 = 8;
 
 impl Core {

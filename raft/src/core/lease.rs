@@ -7,12 +7,13 @@
 //! round that the quorum has answered, on the leader's own clock.
 //!
 //! Clocks differ. Each one may be faster or slower than true time by `Config::clock_drift_ppm`, and
-//! the lease is shorter by what two of them can differ. The promise ends with a clock that drifts
-//! more, or that stops in a paused virtual machine.
+//! the lease is shorter by the largest difference between two of them. Reads may be stale if a
+//! clock drifts more, or stops in a paused virtual machine.
 //!
-//! A leader that has told a member to take over has no lease for the rest of its term. The order
-//! may be slow, and the member obeys it unless it knows of a later round. It forgets such rounds
-//! when it restarts.
+//! A leader that has told a member to take over has no lease for the rest of its term. That message
+//! may arrive late, and the member then campaigns unless it knows of a later round. It forgets such
+//! rounds when it restarts.
+//!
 //! Not here: reads that wait for a round ([`super::read`]).
 
 use std::collections::VecDeque;
@@ -23,7 +24,8 @@ use crate::observation::Observation;
 use crate::process::RequestId;
 use crate::types::LocalTime;
 
-/// Rounds without an answer whose times are kept. Later ones prove more anyway.
+/// The number of unanswered rounds whose times are kept. The oldest one is dropped, because it
+/// would give the shortest lease.
 const ROUNDS_MAX: usize = 64;
 
 /// A leader's knowledge about its lease.
@@ -80,17 +82,13 @@ impl Core {
 
     fn has_lease(&self, now: LocalTime, leader: &Leader) -> bool {
         let Lease { from, is_given_up, .. } = &leader.lease;
-        mutant!(
-            self.config,
-            LeaseDuringTransfer,
-            return self.commit >= leader.term_start
-                && from.is_some_and(|from| from.is_within_ns(self.lease_ns(), now))
-        );
-        self.commit >= leader.term_start
-            && leader.handover.is_none()
-            && !is_given_up
-            && !self.is_witness()
-            && from.is_some_and(|from| from.is_within_ns(self.lease_ns(), now))
+        let is_unexpired = from.is_some_and(|from| from.is_within_ns(self.lease_ns(), now));
+        let knows_all_commits = self.commit >= leader.term_start;
+        mutant!(self.config, LeaseDuringTransfer, return is_unexpired && knows_all_commits);
+
+        // Voters elect the target of a transfer although they still hear this leader.
+        let may_have_successor = leader.handover.is_some() || *is_given_up;
+        is_unexpired && knows_all_commits && !may_have_successor && !self.is_witness()
     }
 
     /// The length of a lease on this clock.

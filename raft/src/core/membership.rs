@@ -4,23 +4,23 @@
 //! entry, and by the one before if the entry is removed again.
 //!
 //! ```text
-//!  a change --+-- new voters? They join as learners, and catch up --+
-//!             |                                                     |
-//!             +-----------------------------------------------------+-- one voter differs --> the new configuration
-//!                                                                   |                              ^
-//!                                                                   +-- several --> both sets of voters together
+//!  change --> new voters join as learners, and catch up
+//!                |
+//!                +-- one voter differs ----------------------------> the new configuration
+//!                +-- several differ -----> joint configuration ----> the new configuration
 //! ```
 //!
 //! Each step waits until the one before is committed, and the first one until the leader has
 //! committed an entry of its own term. A step also waits for the voters that it needs, if they are
-//! silent or store nothing (`disk_probe`). A leader that finds both sets of voters in force leaves
-//! them, whoever began the change. A leader that is no voter any more finishes the change and
-//! [hands over](super::handover).
+//! silent or store nothing (`disk_probe`). A leader that finds a joint configuration leaves it,
+//! whoever began the change. A leader that is no voter any more finishes the change and [transfers
+//! leadership](super::handover).
 //!
 //! A removed member gets the log up to the entry that removes it, unless it is silent. It campaigns
 //! until it knows that this entry is committed, because the others may need it until then: nobody
-//! else may have the entry. Its own vote does not count. A leader that it asks for a vote sends it
-//! what it has missed.
+//! else may have the entry. Its own vote does not count. If it asks a leader for a vote, it gets
+//! the entries that it has missed.
+//!
 //! Not here: the sets themselves ([`crate::membership`]), quorums of two sets ([`super::quorum`]).
 
 use std::iter::{once, successors};
@@ -53,7 +53,8 @@ pub(super) struct Members {
     goal: (LogIndex, LocalTime),
     /// True if the leader's change has appended a step. It can no longer be refused.
     has_stepped: bool,
-    /// The highest replication session of any removed member that this node has stopped feeding.
+    /// The highest replication session of any removed member to which this node no longer
+    /// replicates.
     dismissed_session: u32,
     /// See [`Core::probe_disks`].
     pub(super) probes_disks: bool,
@@ -300,14 +301,19 @@ impl Core {
             return Err(ChangeError::Leads(self.config.me.node));
         }
         mutant!(self.config, OverlappingChanges, return Ok(to));
-        let is_busy = self.membership().is_joint()
-            || leader.handover.is_some()
-            || self.is_witness()
+
+        // Quorums overlap only from one configuration to the next. If {A, B, C} added D and then E
+        // before a commit, {A, D, E} and {B, C} could both elect a leader.
+        let is_changing = self.members.since > self.commit
+            || self.membership().is_joint()
             || self.is_probing(now);
-        if self.members.since > self.commit || is_busy || !self.has_committed(leader) {
+        let is_leaving = leader.handover.is_some() || self.is_witness();
+        if is_changing || is_leaving || !self.has_committed(leader) {
             return Err(ChangeError::UnderWay);
         }
 
+        // A configuration counts as soon as it is appended. Without a live quorum it could be
+        // neither committed nor undone.
         let is_silent = |node: &&NodeId| self.is_silent(now, leader, **node);
         let silent: Vec<NodeId> = to.voters().iter().filter(is_silent).copied().collect();
         if to.voters().len() - silent.len() < quorum::majority(to.voters().len()) {
@@ -316,10 +322,9 @@ impl Core {
 
         // A new leader counts everybody as heard, though its predecessor may be dead.
         let is_unheard = |node: &&NodeId| {
+            mutant!(self.config, ChangeBeforeFirstCommit, return false);
             leader.progress(**node).is_some_and(|progress| progress.matched == LogIndex(0))
         };
-        let is_unheard =
-            |node: &&NodeId| is_unheard(node) && !mutant!(self.config, ChangeBeforeFirstCommit);
         for step in self.steps_to(&to) {
             if let Some(silent) = self.blocked_by(&step, is_silent) {
                 return Err(ChangeError::Silent(silent));
@@ -360,8 +365,14 @@ impl Core {
         (!quorum::elects(step, &present)).then_some(absent)
     }
 
-    /// True if the leader has committed an entry of its own term. Only then it knows of all changes
-    /// that may be committed.
+    /// True if the leader has committed an entry of its own term. Until then, an earlier leader's
+    /// uncommitted change may still come back:
+    ///
+    /// 1. A leads {A, B, C, D}, adds E, and sends that entry only to E.
+    /// 2. B is elected, removes A, and commits that with C, a quorum of {B, C, D}.
+    /// 3. A is elected by A, D and E, a quorum of its five voters, and overwrites B's commit.
+    ///
+    /// If B first commits an entry among the four, A or D has that entry, and step 3 is impossible.
     fn has_committed(&self, leader: &Leader) -> bool {
         mutant!(self.config, ChangeBeforeFirstCommit, return true);
         self.commit >= leader.term_start
@@ -373,21 +384,19 @@ impl Core {
         let may_continue = self.members.since <= self.commit;
         mutant!(self.config, OverlappingChanges, may_continue = true);
         if !self.members.is_settled && matches!(self.role, Role::Leader(_)) && may_continue {
-            self.change_on(now, out);
+            self.take_next_step(now, out);
         }
     }
 
     #[cold]
-    fn change_on(&mut self, now: LocalTime, out: &mut impl Output) {
-        // The successor in a leadership transfer needs the whole log, so nothing is added to it. A
-        // leader that is removed goes nevertheless.
-        let is_free = |leader: &Leader| {
-            leader.handover.is_none() && !self.is_witness()
-                || !self.membership().is_voter(self.config.me.node)
-        };
-        if !matches!(
-            &self.role, Role::Leader(leader) if is_free(leader) && self.has_committed(leader)
-        ) {
+    fn take_next_step(&mut self, now: LocalTime, out: &mut impl Output) {
+        let Role::Leader(leader) = &self.role else { return };
+
+        // The target of a leadership transfer needs the whole log, so nothing is appended
+        // meanwhile. A removed leader continues nevertheless, because its next step is to leave.
+        let is_transferring = leader.handover.is_some() || self.is_witness();
+        let must_pause = is_transferring && self.membership().is_voter(self.config.me.node);
+        if must_pause || !self.has_committed(leader) {
             return;
         }
 
@@ -395,7 +404,8 @@ impl Core {
         let Role::Leader(leader) = &self.role else { return };
         let members = &self.members.current;
         let goal = self.members.goal.0.max(self.members.since);
-        let has_left = leader.followers.iter().all(|(node, _)| members.contains(*node));
+        let have_removed_left = leader.followers.iter().all(|(node, _)| members.contains(*node));
+
         let next = match &leader.plan {
             _ if members.is_joint() => Some(members.without_outgoing()),
             Some(Plan { to, .. }) => {
@@ -403,6 +413,7 @@ impl Core {
                 let is_absent = |node: &&NodeId| {
                     self.is_silent(now, leader, **node) || self.lacks_probe(leader, **node)
                 };
+
                 // In an idle cluster, a new voter may have died long after it caught up.
                 let has_caught_up = |node: &NodeId| {
                     leader.progress(*node).is_some_and(|progress| progress.matched >= goal)
@@ -412,12 +423,14 @@ impl Core {
                     .voters()
                     .iter()
                     .filter(|node| **node != self.config.me.node && !members.is_voter(**node));
+
                 // A voter may have fallen silent since the change began. A step that needs it would
                 // stop the cluster.
                 let missed = match self.members.probe {
                     Some(_) => self.steps_to(to).find_map(|step| self.blocked_by(&step, is_absent)),
                     None => self.blocked_by(&next, is_absent),
                 };
+
                 if missed.is_some() || !promoted.all(has_caught_up) {
                     return self.wait_for_voters(now, missed, out);
                 }
@@ -438,33 +451,26 @@ impl Core {
 
         match next {
             Some(next) => self.append_members(now, next, out),
-            None => self.members.is_settled = has_left,
+            None => self.members.is_settled = have_removed_left,
         }
     }
 
-    /// Stops replicating to removed members that have their last entry, or are not there. They hear
-    /// that this entry is committed.
+    /// Stops replicating to removed members that have the entry of their removal, or are silent.
+    /// The former learn that this entry is committed.
     fn dismiss_removed(&mut self, now: LocalTime, out: &mut impl Output) {
         let Role::Leader(leader) = &mut self.role else { return };
         let (members, since, round) = (&self.members.current, self.members.since, leader.round);
         let span_ns = self.config.timing.election_timeout_max_ns;
-        let goes = |(node, progress): &mut (NodeId, Progress)| {
-            !members.contains(*node)
-                && (progress.matched >= since || !progress.heard_at.is_within_ns(span_ns, now))
+        let is_done = |(node, progress): &mut (NodeId, Progress)| {
+            let is_silent = !progress.heard_at.is_within_ns(span_ns, now);
+            !members.contains(*node) && (progress.matched >= since || is_silent)
         };
 
-        for (node, progress) in leader.followers.extract_if(.., goes).collect::<Vec<_>>() {
+        for (node, progress) in leader.followers.extract_if(.., is_done).collect::<Vec<_>>() {
             self.members.dismissed_session = self.members.dismissed_session.max(progress.session);
             if progress.matched >= since {
-                let commit = self.commit.min(since);
-                self.send(
-                    node,
-                    progress.session,
-                    round,
-                    Body::Heartbeat { commit },
-                    IoId::NOTHING,
-                    out,
-                );
+                let heartbeat = Body::Heartbeat { commit: self.commit.min(since) };
+                self.send(node, progress.session, round, heartbeat, IoId::NOTHING, out);
             }
         }
     }
@@ -481,6 +487,7 @@ impl Core {
         if !self.membership().is_voter(me) {
             return self.leave(now, out);
         }
+
         let has_failed =
             self.members.probe.is_some() && !self.is_probing(now) && !self.members.has_stepped;
         // A leader steps down if its own disk is stalled.
@@ -507,20 +514,19 @@ impl Core {
         self.append_as_leader(once(Payload::Configuration(Arc::new(next))), out);
         let Role::Leader(leader) = &mut self.role else { return };
 
-        // The progress of a member's earlier incarnation counts for nothing.
-        let continues =
-            |node: NodeId| before.incarnation(node) == self.members.current.incarnation(node);
-        let continues =
-            |node: NodeId| mutant!(self.config, RenewalKeepsProgress) || continues(node);
-        leader
-            .followers
-            .retain(|(node, _)| !self.members.current.contains(*node) || continues(*node));
+        // A renewed member has an empty disk. Its earlier `matched` would count it for entries that
+        // it no longer has.
+        let after = &self.members.current;
+        let is_renewed = |node: NodeId| {
+            mutant!(self.config, RenewalKeepsProgress, return false);
+            after.contains(node) && before.incarnation(node) != after.incarnation(node)
+        };
+        leader.followers.retain(|(node, _)| !is_renewed(*node));
 
         for node in self.members.current.members() {
             let at = leader.followers.partition_point(|(known, _)| *known < node);
-            if node != self.config.me.node
-                && leader.followers.get(at).is_none_or(|(known, _)| *known != node)
-            {
+            let is_new = leader.followers.get(at).is_none_or(|(known, _)| *known != node);
+            if is_new && node != self.config.me.node {
                 let mut progress = Progress::new(last.next()).heard(now);
                 // It may have been a member before, and have got entries of this term.
                 progress.covered = last;

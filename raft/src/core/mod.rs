@@ -2,11 +2,21 @@
 //! values.
 //!
 //! This file has the state, the dispatch on the input, and functions that every concern needs
-//! (terms, sending). `interface` has the inputs and effects. The concerns: [`pre_vote`],
-//! [`election`], [`stickiness`], [`validation`], [`replication`], [`following`], [`commit`],
-//! [`snapshots`], [`membership`], [`check_quorum`], [`own_disk`], [`fetching`], [`repair`],
-//! [`handover`], [`witness`], [`read`], [`lease`], [`follower_read`]. The persistent stream: `io`.
-//! The pure leaves: [`quorum`], [`progress`], [`inflight`], [`role`].
+//! (terms, sending). `interface` has the inputs and effects.
+//!
+//! | to follow | read |
+//! | --- | --- |
+//! | a write | [`replication`], [`following`], [`commit`], `io` |
+//! | a read | [`read`], [`lease`], [`follower_read`] |
+//! | an election | [`pre_vote`], [`election`], [`stickiness`], [`check_quorum`] |
+//! | a leadership transfer | [`handover`] |
+//! | a membership change | [`membership`], [`witness`] |
+//! | a snapshot | [`snapshots`] |
+//! | a slow or damaged disk | [`own_disk`], [`fetching`], [`repair`] |
+//! | a message that cannot be true | [`validation`] |
+//!
+//! [`quorum`], [`progress`], [`inflight`] and [`role`] are plain data and arithmetic.
+//!
 //! Not here: sessions and state machines ([`crate::applier`]), disks ([`crate::store`]).
 //!
 //! # Ordering
@@ -92,7 +102,7 @@ pub struct Core {
     heard_before: Option<(NodeId, LocalTime)>,
     /// True if the leader's last message was an append outside of any replication session. Only a
     /// removed node gets those.
-    is_unfed: bool,
+    is_outside_replication: bool,
     /// The election deadline that followed the last answer of a voter with a later term.
     outrun_until: LocalTime,
     random: Random,
@@ -142,7 +152,7 @@ impl Core {
             losses: Losses::default(),
             grants_from,
             heard_before: None,
-            is_unfed: false,
+            is_outside_replication: false,
             outrun_until: LocalTime(0),
             random,
             hard: restored.hard_state,
@@ -201,9 +211,10 @@ impl Core {
         self.follow_successor(now, out);
         self.persist_hard_state_if_changed(out);
         self.io.look_away();
+
         debug_assert!(
             self.commit <= self.log.last().index,
-            "commit {} behind the log's end {}",
+            "commit {} after the log's end {}",
             self.commit,
             self.log.last()
         );
@@ -276,13 +287,13 @@ impl Core {
         &self.role
     }
 
-    /// The number of times that each limit has bound since the start.
+    /// The number of times that each limit was hit since the start.
     #[must_use]
     pub const fn bound(&self) -> &Bound {
         &self.bound
     }
 
-    /// Counts a limit that turned something away. Observers are told when it begins to bind.
+    /// Counts a limit that turned something away. Observers are notified of the first hit in a row.
     #[cold]
     fn note_bound(&mut self, limit: Limit, out: &mut impl Output) {
         if self.bound.note(limit) {
@@ -308,7 +319,7 @@ impl Core {
             Role::Follower(_) | Role::PreCandidate(_) | Role::Candidate(_) => {
                 self.on_election_timeout(now, out)
             }
-            Role::Leader(_) => self.lead_on(now, out),
+            Role::Leader(_) => self.on_heartbeat_timeout(now, out),
         }
     }
 
@@ -343,25 +354,7 @@ impl Core {
         );
 
         if envelope.term > self.hard.term {
-            if matches!(body, Body::RequestHandedVote { .. }) {
-                self.note_successor(from, out);
-            }
-            let has_led = matches!(self.role, Role::Leader(_));
-            self.adopt_term(now, envelope.term, out);
-            match (&body, &mut self.role) {
-                (Body::Vote { .. }, Role::Follower(follower)) => {
-                    self.outrun_until = follower.election_at
-                }
-                // The sender may campaign in vain again and again. A leader of low priority would
-                // never catch up with its terms.
-                (Body::HeartbeatAck { .. }, Role::Follower(follower))
-                    if has_led && !self.config.elections.pre_vote =>
-                {
-                    follower.election_at.0 =
-                        follower.election_at.0.saturating_sub(stretch_ns(&self.config));
-                }
-                _ => {}
-            }
+            self.on_later_term(now, &envelope, &body, out);
         }
 
         if envelope.term < self.hard.term {
@@ -381,12 +374,14 @@ impl Core {
                 self.on_request_vote(now, envelope, last, out)
             }
             Body::Vote { granted } => self.on_vote(now, from, granted, out),
+
             Body::Append { prev, entries, commit } => {
                 self.on_append(now, envelope, prev, entries, commit, out)
             }
             Body::Appended { matched } => self.on_appended(now, envelope, matched, out),
             Body::Rejected { prev, hint } => self.on_rejected(envelope, prev, hint, out),
             Body::Forward { command } => self.on_forward(command, out),
+
             Body::Heartbeat { commit } if envelope.session == QUESTION => {
                 self.on_question(now, envelope, commit, out)
             }
@@ -398,17 +393,20 @@ impl Core {
                 self.on_request_read_index(now, envelope, number, out)
             }
             Body::ReadIndex { number, index } => self.on_read_index(now, number, index, out),
+
             Body::Snapshot { part } => self.on_part(now, envelope, part, out),
             Body::SnapshotAck { last, offset, damaged } => {
                 self.on_part_answered(now, envelope, (last, damaged), offset, out)
             }
             Body::SnapshotRoom { last, bytes } => self.on_snapshot_room(envelope, last, bytes, out),
+
             Body::HeartbeatAck { tail, .. } if envelope.session == QUESTION => {
                 self.on_ready(now, envelope, tail, out)
             }
             Body::HeartbeatAck { tail, matched } => {
                 self.on_heartbeat_ack(now, envelope, tail, matched, out)
             }
+
             Body::RequestEntries { first } => self.on_request_entries(envelope, first, out),
             Body::Entries { first, lacks, entries } => {
                 self.on_entries(now, envelope, first, lacks, &entries, out)
@@ -423,17 +421,17 @@ impl Core {
             return Some(Refusal::WrongCluster);
         }
 
-        // A sender that names a later incarnation than the folder's knows that this node was
-        // removed since, and came back with it.
+        // A message for an earlier incarnation was meant for a disk that this node has lost. A
+        // later one is fine: the node was removed, and added again with its folder.
         let me = self.config.me;
         mutant!(self.config, IncarnationIgnored, me = Peer { node: me.node, ..Peer::default() });
         if envelope.to.node != me.node || envelope.to.incarnation < me.incarnation {
             return Some(Refusal::WrongReceiver);
         }
 
-        // The sender may be a member that this node has not heard of yet, or have a later
-        // incarnation than it has heard of. It may also not know its own yet, if it was removed and
-        // came back. So only answers need the right one: they vouch for a disk.
+        // Either side may have outdated members, so unknown senders and incarnations are accepted.
+        // But a vote or an acknowledgement of an earlier incarnation would count a disk that is
+        // gone.
         let vouches =
             || matches!(body.claim(envelope), Claim::Sent(_) | Claim::AskedForVote { .. });
         let is_former = envelope.from.incarnation < self.members.incarnation(from) && vouches();
@@ -446,13 +444,38 @@ impl Core {
         if envelope.term.max(term).0.max(index.0) >= ABSURD || envelope.round >= ABSURD {
             return Some(Refusal::Absurd);
         }
-        if term > envelope.term
-            || envelope.term < body.first_term()
-            || !body.is_well_formed(envelope.term)
-        {
+        let has_possible_terms = term <= envelope.term && envelope.term >= body.first_term();
+        if !has_possible_terms || !body.is_well_formed(envelope.term) {
             return Some(Refusal::Malformed);
         }
         None
+    }
+
+    /// Adopts the later term of a message, before the message is handled.
+    fn on_later_term(
+        &mut self,
+        now: LocalTime,
+        envelope: &Envelope,
+        body: &Body,
+        out: &mut impl Output,
+    ) {
+        if matches!(body, Body::RequestHandedVote { .. }) {
+            self.note_successor(envelope.from.node, out);
+        }
+        let has_led = matches!(self.role, Role::Leader(_));
+        self.adopt_term(now, envelope.term, out);
+
+        let Role::Follower(follower) = &mut self.role else { return };
+        match body {
+            Body::Vote { .. } => self.outrun_until = follower.election_at,
+            // The sender may campaign in vain again and again. A leader of low priority would never
+            // catch up with its terms, so it campaigns without its usual delay.
+            Body::HeartbeatAck { .. } if has_led && !self.config.elections.pre_vote => {
+                follower.election_at.0 =
+                    follower.election_at.0.saturating_sub(stretch_ns(&self.config));
+            }
+            _ => {}
+        }
     }
 
     /// Answers a sender with an earlier term, so that it learns the present one.
@@ -466,13 +489,16 @@ impl Core {
     }
 
     fn on_durable(&mut self, now: LocalTime, id: IoId, out: &mut impl Output) {
-        if id.boot != self.boot || id <= self.io.durable || id > self.io.last {
+        let is_pending = id.boot == self.boot && self.io.durable < id && id <= self.io.last;
+        if !is_pending {
             return;
         }
+
         (self.io.durable, self.io.worked_at) = (id, now);
         while let Some((_, end)) = self.io.marks.pop_front_if(|(mark, _)| *mark <= id) {
             self.io.log = end;
         }
+
         match &self.role {
             Role::Candidate(_) => self.count_own_vote(now, out),
             Role::Leader(_) => self.advance_commit(out),

@@ -115,7 +115,7 @@ impl Core {
     }
 
     /// `HalfCommits` and `LeaderCountsUnsynced`: the index that the mutant takes for replicated.
-    pub(super) fn wrongly_replicated(&self, leader: &Leader) -> Option<LogIndex> {
+    pub(super) fn median(&self, leader: &Leader) -> LogIndex {
         let me = self.config.me.node;
         let own = if self.config.bug == Some(Mutant::LeaderCountsUnsynced) {
             self.log.last().index
@@ -132,11 +132,8 @@ impl Core {
 
         let mut sorted: Vec<LogIndex> = self.membership().voters().iter().map(reached).collect();
         sorted.sort_unstable();
-        match self.config.bug {
-            Some(Mutant::HalfCommits) => sorted.get(sorted.len() / 2).copied(),
-            Some(Mutant::LeaderCountsUnsynced) => sorted.get((sorted.len() - 1) / 2).copied(),
-            _ => None,
-        }
+        let skipped = usize::from(!mutant!(self.config, HalfCommits));
+        sorted.get((sorted.len() - skipped) / 2).copied().unwrap_or(self.commit)
     }
 
     /// `LearnersCommit` and `RemovedLeaderCounts`: the index that is replicated if members without

@@ -28,9 +28,8 @@
 
 use std::cmp::Reverse;
 
-use super::quorum;
 use super::role::{Follower, PreCandidate, Role};
-use super::{Core, Effect, Output, RequestError};
+use super::{Core, Effect, Output, RequestError, quorum};
 use crate::message::{Body, Envelope};
 use crate::observation::{Observation, RoleKind};
 use crate::process::RequestId;
@@ -46,21 +45,22 @@ impl Core {
     #[cold]
     pub(super) fn on_election_timeout(&mut self, now: LocalTime, out: &mut impl Output) {
         if self.log.is_damaged() {
-            self.seek(now, None, out);
+            self.request_repair(now, None, out);
         }
         if self.may_campaign(now) && !self.awaits_own_vote() {
-            self.stand(now, out);
-        } else {
-            if self.disk_forbids_campaign(now) {
-                out.push(Effect::Observe(Observation::CampaignWithheld { term: self.hard.term }));
-            }
-            if let Role::Follower(follower) = &mut self.role {
-                // A node that cannot campaign would send its clients to a silent leader for ever.
-                follower.leader = None;
-            }
-            let election_at = self.draw_election_deadline(now);
-            self.postpone_election(election_at);
+            return self.start_election(now, out);
         }
+
+        if self.disk_forbids_campaign(now) {
+            out.push(Effect::Observe(Observation::CampaignWithheld { term: self.hard.term }));
+        }
+        if let Role::Follower(follower) = &mut self.role {
+            // A node that cannot campaign would send its clients to a silent leader for ever.
+            follower.leader = None;
+        }
+
+        let election_at = self.draw_election_deadline(now);
+        self.postpone_election(election_at);
     }
 
     /// Campaigns on an operator's request, as after an election timeout, with a pre-vote if that is
@@ -76,9 +76,10 @@ impl Core {
             out.push(Effect::Refused { ticket, why: RequestError::MayNotCampaign });
             return;
         }
+
         out.push(Effect::Campaigning { ticket });
         out.push(Effect::Observe(Observation::CampaignOrdered { term: self.hard.term }));
-        self.stand(now, out);
+        self.start_election(now, out);
     }
 
     pub(super) fn may_campaign(&self, now: LocalTime) -> bool {
@@ -87,14 +88,19 @@ impl Core {
                 return false;
             }
         });
+
+        // After the loss of its disk, a node is not the voter that an older configuration names.
         let Peer { node, incarnation } = self.config.me;
-        // The members that the cluster began with do not mean a node that has lost its disk since.
-        incarnation <= self.members.incarnation(node)
-            && self.members.may_need(node, self.commit)
-            && !self.disk_forbids_campaign(now)
-            && !self.lacks_state()
-            && !self.awaits_entries()
-            && (!self.log.is_damaged() || self.seeks_in_vain() && !self.log.has_lost_members())
+        let may_be_voter = incarnation <= self.members.incarnation(node)
+            && self.members.may_need(node, self.commit);
+
+        // A node with damaged entries first asks the others for them. If all logs are damaged,
+        // somebody must campaign nevertheless.
+        let is_log_usable = !self.log.is_damaged()
+            || self.has_asked_for_repair_in_vain() && !self.log.has_lost_members();
+        let has_data = is_log_usable && !self.lacks_state() && !self.awaits_entries();
+
+        may_be_voter && has_data && !self.disk_forbids_campaign(now)
     }
 
     /// True if a candidate's vote for itself is still being written. Such a candidate has asked
@@ -104,7 +110,7 @@ impl Core {
         matches!(&self.role, Role::Candidate(candidate) if candidate.own_vote > self.io.durable)
     }
 
-    fn stand(&mut self, now: LocalTime, out: &mut impl Output) {
+    fn start_election(&mut self, now: LocalTime, out: &mut impl Output) {
         if self.config.elections.pre_vote {
             self.start_pre_vote(now, out);
         } else {
@@ -121,6 +127,7 @@ impl Core {
         let election_at = self.draw_election_deadline(now);
         self.role = Role::PreCandidate(PreCandidate { granted: vec![me], election_at });
         self.observe_role(RoleKind::PreCandidate, out);
+
         let body = Body::RequestPreVote { proposed: self.hard.term.next(), last: self.log.last() };
         self.ask_voters(&body, IoId::NOTHING, out);
         self.campaign_if_granted(now, out);
@@ -151,9 +158,9 @@ impl Core {
     }
 
     /// Keeps this node from splitting the votes with one to which it has just granted a pre-vote.
-    fn give_way(&mut self, now: LocalTime, rival: NodeId, last: LogId, out: &mut impl Output) {
+    fn give_way(&mut self, now: LocalTime, other: NodeId, last: LogId, out: &mut impl Output) {
         let rank = |node, last| (last, !self.members.is_witness(node), Reverse(node));
-        let is_outranked = rank(rival, last) > rank(self.config.me.node, self.log.last());
+        let is_outranked = rank(other, last) > rank(self.config.me.node, self.log.last());
         match &mut self.role {
             Role::Follower(follower) => {
                 let pause_ns = self.config.timing.election_timeout_min_ns / PAUSES_PER_TIMEOUT;

@@ -3,7 +3,9 @@
 //!
 //! Rounds are numbered by the leader and echoed in every answer, appends included, so an answer can
 //! only confirm what was asked before it. Reads that arrive while a round is in flight share the
-//! next one. Not here: waiting until the index is applied ([`crate::node`]).
+//! next one.
+//!
+//! Not here: waiting until the index is applied ([`crate::node`]).
 
 use super::role::{PendingRead, Role};
 use super::{Core, Effect, Output, RequestError, quorum};
@@ -26,8 +28,9 @@ impl Core {
             return;
         }
 
-        // Entries that an earlier leader committed precede this term's first entry. They are known
-        // to be committed only when that entry is.
+        // A new leader's commit index may be outdated: A commits a write, answers its client, and
+        // crashes before B learns of the commit. B has the entry, but could answer a read without
+        // it. All such entries precede the first one of this term, so the read waits for that.
         let index = self.commit.max(leader.term_start);
         mutant!(self.config, ReadBeforeFirstCommit, index = self.commit);
         mutant!(self.config, OnlyVoterReadsEarly, {
@@ -40,6 +43,7 @@ impl Core {
             out.push(Effect::ReadReady { ticket, index: self.commit });
             return;
         });
+
         if leader.reads.len() >= self.config.limits.pending_reads_max as usize {
             self.note_bound(Limit::PendingReads, out);
             out.push(Effect::Observe(Observation::Busy));
@@ -48,6 +52,9 @@ impl Core {
         }
 
         self.bound.release(Limit::PendingReads);
+
+        // The round in flight proves nothing for this read. Followers may have answered it, and
+        // then elected a leader that completed a write before the read arrived.
         let idle = leader.reads.is_empty() && self.asked.questions.is_empty();
         leader.reads.push_back(PendingRead { ticket, round: leader.round + 1, index });
         if idle {
@@ -77,7 +84,12 @@ impl Core {
             if progress.counts_heartbeat(now, self.config.timing.heartbeat_interval_ns) {
                 progress.heartbeat_sent(round);
             }
+
+            // A heartbeat has no `prev` to compare. After `matched`, the follower may hold entries
+            // of a deposed leader, which it must not commit.
             let commit = self.commit.min(progress.matched);
+            // A witness purges its log by the commit index of its session, so that index must not
+            // cover entries that the replicas lack.
             let commit = if commit > replicated && self.may_be_witness(*node) {
                 self.send(*node, 0, round, Body::Heartbeat { commit }, IoId::NOTHING, out);
                 replicated
@@ -85,21 +97,15 @@ impl Core {
                 commit
             };
             mutant!(self.config, CommitUnmatchedTail | HeartbeatOvercommits, commit = self.commit);
-            self.send(
-                *node,
-                progress.session,
-                round,
-                Body::Heartbeat { commit },
-                IoId::NOTHING,
-                out,
-            );
+            let heartbeat = Body::Heartbeat { commit };
+            self.send(*node, progress.session, round, heartbeat, IoId::NOTHING, out);
         }
 
         if let Role::Leader(leader) = &mut self.role {
             leader.followers = targets;
         }
 
-        // Not only when a heartbeat is due: steady reads postpone it.
+        // Steady reads postpone the heartbeat timer for ever, so a transfer cannot rely on it.
         self.continue_transfer(now, out);
         self.confirm_rounds(now, out);
     }
@@ -154,6 +160,7 @@ impl Core {
         let (Some(confirmed), Role::Leader(leader)) = (confirmed, &mut self.role) else { return };
         leader.round_confirmed = confirmed;
         leader.lease.confirmed(confirmed);
+
         let mut served = None;
         while let Some(read) = leader.reads.pop_front_if(|read| read.round <= confirmed) {
             mutant!(self.config, OnlyLastReadAnswered, {
@@ -165,11 +172,13 @@ impl Core {
             served = Some(read.index);
         }
 
+        // Reads that arrived during the confirmed round need another one.
         let rounds = [
             leader.reads.front().map(|read| read.round),
             self.asked.questions.back().map(|question| question.round),
         ];
         let more_wait = rounds.into_iter().flatten().any(|round| round > leader.round);
+
         if let Some(index) = served {
             out.push(Effect::Observe(Observation::ReadsServed { round: confirmed, index }));
         }

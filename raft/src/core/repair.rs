@@ -64,7 +64,7 @@ impl Core {
     /// Asks for the next damaged entry: the leader that has sent this heartbeat, or all members if
     /// there is none.
     #[cold]
-    pub(super) fn seek(
+    pub(super) fn request_repair(
         &mut self,
         now: LocalTime,
         heartbeat: Option<Envelope>,
@@ -132,14 +132,14 @@ impl Core {
 
     /// Asks for the payloads without which an elected candidate cannot lead. It leaves the next
     /// campaigns to others, because each of its own restarts their timers.
-    pub(super) fn seek_to_lead(&mut self, now: LocalTime, out: &mut impl Output) {
+    pub(super) fn repair_before_leading(&mut self, now: LocalTime, out: &mut impl Output) {
         self.repairs.get_or_insert_default().in_vain = 0;
-        self.seek(now, None, out);
+        self.request_repair(now, None, out);
     }
 
     /// Returns whether the log is damaged and nobody has helped for long. A single voter has nobody
     /// to wait for.
-    pub(super) fn seeks_in_vain(&self) -> bool {
+    pub(super) fn has_asked_for_repair_in_vain(&self) -> bool {
         let members = self.membership();
         let has_others = members
             .voters()

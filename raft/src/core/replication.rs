@@ -44,7 +44,7 @@ impl Core {
         for at in 0..proposals.len() {
             if self.decide(&proposals[at], out) {
                 if at > admitted {
-                    // Others have their outcome; their order does not matter.
+                    // The proposals in between have their outcome, so their order does not matter.
                     proposals.swap(admitted, at);
                 }
                 admitted += 1;
@@ -103,16 +103,10 @@ impl Core {
 
         // A node answers a forwarded command when it applies it. A removed node never does, even if
         // it has missed its removal.
-        let forwards = self.config.forward_proposals && fits && !self.is_unfed;
+        let forwards = self.config.forward_proposals && fits && !self.is_outside_replication;
         if forwards {
-            self.send(
-                *leader,
-                0,
-                0,
-                Body::Forward { command: command.clone() },
-                IoId::NOTHING,
-                out,
-            );
+            let body = Body::Forward { command: command.clone() };
+            self.send(*leader, 0, 0, body, IoId::NOTHING, out);
         }
         forwards
     }
@@ -202,8 +196,8 @@ impl Core {
 
     /// Like [`Self::replicate`], but starts with a run of entries that is already in memory.
     /// Followers at the same index share one run.
-    fn replicate_run(&mut self, at_hand: Option<Entries>, out: &mut impl Output) {
-        let mut run = at_hand
+    fn replicate_run(&mut self, appended: Option<Entries>, out: &mut impl Output) {
+        let mut run = appended
             .and_then(|entries| Some(EntryRun::of(entries.first()?.id.index, entries)))
             .filter(|run| self.fits(run));
         self.with_followers(|core, round, followers| {
@@ -246,6 +240,8 @@ impl Core {
         run: &mut Option<EntryRun>,
         out: &mut impl Output,
     ) {
+        // The next entry is purged. A probe at the head shows whether the follower really needs a
+        // snapshot.
         let head = self.log.head().index;
         if progress.next <= head {
             match progress.snapshot() {
@@ -261,6 +257,8 @@ impl Core {
             out.push(Effect::ReadPart { to, last, offset });
         }
 
+        // Appends are pipelined: the leader fills the follower's window without waiting for
+        // answers.
         let (last, room) = (self.log.last().index, self.room());
         let mut cut_by = progress.bound[1];
         while progress.may_send(last, room) {
@@ -287,9 +285,9 @@ impl Core {
     /// True if one append may carry the run: it is within the limits, or it has a single entry.
     fn fits(&self, run: &EntryRun) -> bool {
         let limits = &self.config.limits;
-        run.entries.len() == 1
-            || run.entries.len() <= limits.append_entries_max as usize
-                && run.bytes <= limits.append_bytes_max
+        let is_within_limits = run.entries.len() <= limits.append_entries_max as usize
+            && run.bytes <= limits.append_bytes_max;
+        run.entries.len() == 1 || is_within_limits
     }
 
     pub(super) const fn room(&self) -> Room {
@@ -323,7 +321,7 @@ impl Core {
         }
         for (limit, before) in bound.into_iter().zip(progress.bound) {
             if let Some(limit) = limit.filter(|limit| Some(*limit) != before) {
-                // It may bind for another follower already. For this one it begins now.
+                // The limit may already delay another follower, and counts again for this one.
                 self.bound.release(limit);
                 self.note_bound(limit, out);
             }
@@ -377,8 +375,9 @@ impl Core {
         if progress.precedes_loss(answer.session) {
             return;
         }
-        // An acknowledgement without news can still be the answer to a probe or a snapshot, but
-        // only within the same session.
+
+        // An acknowledgement that matches nothing new can still be the answer to a probe or a
+        // snapshot, but only within the same session.
         let is_awaited = matched == progress.next.prev()
             || progress.snapshot().is_some_and(|last| last.index == matched);
         let answers_probe = answer.session == progress.session && is_awaited;
@@ -410,8 +409,9 @@ impl Core {
             return;
         }
 
-        // Its disk has lost them, or the earlier process of a renewed member has answered for the
-        // empty folder.
+        // The follower rejects an entry that it has acknowledged. Its disk has lost the entry, or
+        // the acknowledgement came from the earlier process of a renewed member. If `matched`
+        // stayed, the leader would never send the entry again.
         let has_lost = prev <= progress.matched;
         mutant!(
             self.config,
@@ -436,6 +436,8 @@ impl Core {
             return;
         }
 
+        // Up to its hint, the follower has no entry of a later term than the hint's. So the next
+        // probe skips all such entries of this log.
         let bound =
             LogId { term: hint.term, index: hint.index.min(prev.prev()).min(progress.next.prev()) };
         let agreed_at_most = self.log.last_not_above(bound).index;
@@ -481,28 +483,45 @@ impl Core {
             return;
         };
 
-        leader
-            .progress_mut(answer.from.node)
-            .filter(|_| !repairs)
-            .into_iter()
-            .for_each(Progress::end_repair_if_over);
+        if !repairs && let Some(progress) = leader.progress_mut(answer.from.node) {
+            progress.end_repair_if_over();
+        }
+
+        self.check_for_lost_appends(now, answer, tail, out);
+        self.acknowledge_round(now, answer.from.node, answer.round, out);
+        // This sends something if a probe is due, if the answer made room in a pipeline, or if a
+        // missing payload has been read back.
+        self.replicate(out);
+    }
+
+    /// Sends an empty append if a follower's log ends before entries that were sent to it.
+    ///
+    /// Those entries may be lost, or the heartbeat may have overtaken them. The empty append
+    /// travels after them, so only a real loss makes the follower reject it.
+    fn check_for_lost_appends(
+        &mut self,
+        now: LocalTime,
+        answer: Envelope,
+        tail: LogIndex,
+        out: &mut impl Output,
+    ) {
+        let Role::Leader(leader) = &mut self.role else { return };
+        let round = leader.round;
+        let Some(progress) = leader.progress_mut(answer.from.node) else { return };
+        if progress.session != answer.session {
+            return;
+        }
         mutant!(self.config, OvertakenAppendsResent, {
-            if let Some(progress) = leader
-                .progress_mut(answer.from.node)
-                .filter(|progress| progress.session == answer.session)
-            {
-                progress.heartbeat_answered(answer.round, tail);
+            progress.heartbeat_answered(answer.round, tail);
+            if progress.session != answer.session {
+                return;
             }
         });
 
-        let round = leader.round;
-        // Half an interval, because the answers to two heartbeats may arrive closer together than
-        // those have left.
+        // Half an interval, because two answers may arrive closer together than their heartbeats
+        // left.
         let interval_ns = self.config.timing.heartbeat_interval_ns / 2;
-        if let Some(progress) = leader
-            .progress_mut(answer.from.node)
-            .filter(|progress| progress.session == answer.session)
-            && let Some(missing) = progress.compare_tail(answer.round, tail, now, interval_ns)
+        if let Some(missing) = progress.compare_tail(answer.round, tail, now, interval_ns)
             && progress.next > self.log.head().index
         {
             // The term of a purged entry is unknown. A follower that lacks it also lacks the head.
@@ -511,11 +530,6 @@ impl Core {
             let check = Body::Append { prev, entries: Entries::default(), commit: self.commit };
             self.send(answer.from.node, answer.session, round, check, IoId::NOTHING, out);
         }
-
-        self.acknowledge_round(now, answer.from.node, answer.round, out);
-        // This sends something if a probe is due, if the answer made room in a pipeline, or if a
-        // missing payload has been read back.
-        self.replicate(out);
     }
 }
 

@@ -10,19 +10,20 @@
 //!                                    <----------   Appended { matched: the snapshot's last entry }
 //! ```
 //!
-//! A follower also asks for a snapshot if it cannot apply a committed entry whose payload is
-//! damaged on its disk, and the leader does not give it the entry, or its disk cannot be repaired
-//! ([`super::repair`]). Its answers to heartbeats then come with a `SnapshotAck` that names the
-//! entry by its index. So does a follower whose snapshot is damaged, because nothing else has the
-//! entries before its log. It votes, and does not campaign. An entry that cannot be repaired need
-//! not be known as committed: the leader sends the snapshot once it has applied that entry.
+//! A follower with a damaged disk also asks for a snapshot, by a `SnapshotAck` beside each answer
+//! to a heartbeat. There are two cases:
 //!
-//! A follower may tell with a `SnapshotRoom` that it takes more parts before it has answered the
-//! first one. Otherwise one part is in flight. Parts are sent again if heartbeats are answered for
-//! long and the parts are not.
+//! - An entry's payload is damaged, and its [repair](super::repair) has failed. The leader sends a
+//!   snapshot once it has applied that entry.
+//! - Its own snapshot is damaged, so it lacks the state before its log. Meanwhile it votes, but
+//!   does not campaign.
 //!
-//! A purge is a write of the persistent stream. On a follower that takes a snapshot over, it is the
-//! moment at which the snapshot counts: all promises of the node wait for the writes before them.
+//! One part is in flight at a time, unless the follower announces a larger window with
+//! `SnapshotRoom`. The leader repeats parts that stay unanswered while heartbeats get through.
+//!
+//! A purge is a write of the persistent stream. A follower has installed a snapshot when that write
+//! is durable, so its acknowledgement waits for it.
+//!
 //! Not here: files and state machines ([`crate::node`]).
 
 use super::progress::Progress;
@@ -35,14 +36,14 @@ use crate::observation::{Observation, Refusal};
 use crate::store::snapshot::SnapshotHeader;
 use crate::types::{IoId, LocalTime, LogId, LogIndex, NodeId, Term};
 
-/// News about the node's snapshots.
+/// An event of the node's snapshots.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SnapshotInput {
     /// A whole snapshot is durable on this node. The log may be purged up to `purge_to`.
     Kept {
         /// The last entry that it covers.
         last: LogId,
-        /// An index up to it.
+        /// The last entry to purge. It is not after `last`.
         purge_to: LogIndex,
     },
     /// A part of a snapshot was read for a follower.
@@ -88,50 +89,47 @@ impl Core {
         out: &mut impl Output,
     ) {
         match input {
-            SnapshotInput::Kept { last, purge_to } => {
-                self.snapshot = self.snapshot.max(last);
-                let through = purge_to.min(last.index).min(self.io.log.index);
-                if let Role::Leader(leader) = &mut self.role {
-                    leader.followers.iter_mut().for_each(|(_, progress)| {
-                        progress.compare_lag(through, self.log.last().index)
-                    });
-                }
-                let through = through.min(self.needed_after(now));
-                if let Some(through) =
-                    self.log.id_at(through).filter(|_| through > self.log.head().index)
-                {
-                    self.purge(through, out);
-                }
-            }
+            SnapshotInput::Kept { last, purge_to } => self.compact(now, last, purge_to, out),
             SnapshotInput::Read { to, part } => self.send_part(to, part, out),
-            SnapshotInput::Written { asked, last, offset } => {
-                if asked.term == self.hard.term {
-                    self.answer(
-                        asked,
-                        Body::SnapshotAck { last, offset, damaged: false },
-                        IoId::NOTHING,
-                        out,
-                    );
-                }
+            SnapshotInput::Written { asked, last, offset } if asked.term == self.hard.term => {
+                let ack = Body::SnapshotAck { last, offset, damaged: false };
+                self.answer(asked, ack, IoId::NOTHING, out);
             }
-            SnapshotInput::Damaged { asked, last } => {
-                if asked.term == self.hard.term {
-                    self.answer(
-                        asked,
-                        Body::SnapshotAck { last, offset: 0, damaged: true },
-                        IoId::NOTHING,
-                        out,
-                    );
-                }
+            SnapshotInput::Damaged { asked, last } if asked.term == self.hard.term => {
+                let ack = Body::SnapshotAck { last, offset: 0, damaged: true };
+                self.answer(asked, ack, IoId::NOTHING, out);
             }
+            // The sender's term has ended while the disk worked.
+            SnapshotInput::Written { .. } | SnapshotInput::Damaged { .. } => {}
             SnapshotInput::Restored { asked, last, hash } => {
-                self.take_over(now, asked, last, hash, out)
+                self.install_snapshot(now, asked, last, hash, out)
             }
         }
     }
 
-    /// Lets leaders send parts of a snapshot before the ones before are answered, up to so many
-    /// bytes. By default, they send one part at a time.
+    /// Purges the entries that a durable snapshot covers, unless followers still need them.
+    fn compact(&mut self, now: LocalTime, last: LogId, purge_to: LogIndex, out: &mut impl Output) {
+        self.snapshot = self.snapshot.max(last);
+
+        // Other members can commit an entry before this disk has it, so a snapshot may be ahead of
+        // the durable log.
+        let through = purge_to.min(last.index).min(self.io.log.index);
+        if let Role::Leader(leader) = &mut self.role {
+            for (_, progress) in &mut leader.followers {
+                progress.compare_lag(through, self.log.last().index);
+            }
+        }
+
+        let through = through.min(self.needed_after(now));
+        if through > self.log.head().index
+            && let Some(through) = self.log.id_at(through)
+        {
+            self.purge(through, out);
+        }
+    }
+
+    /// Lets leaders have this many bytes of a snapshot in flight to this node. By default, they
+    /// send one part at a time.
     pub const fn take_parts_ahead(&mut self, bytes: u64) {
         self.parts_ahead_bytes = bytes;
     }
@@ -181,7 +179,7 @@ impl Core {
         })
     }
 
-    /// Those whose first part was sent several times in vain, although the follower answers
+    /// The transfers whose first part was sent several times in vain, although the follower answers
     /// heartbeats.
     pub(crate) fn ignored_transfers(&self) -> impl Iterator<Item = (NodeId, LogId)> + '_ {
         let is_ignored = |to| {
@@ -194,8 +192,9 @@ impl Core {
     }
 
     /// An index after which the log is still needed: followers that receive a snapshot, or have
-    /// just got one, continue there. Those that are not heard any more or cannot store it do not
-    /// count, or the log would grow for ever.
+    /// just got one, continue there. Without these entries, a slow follower would need the next
+    /// snapshot as soon as it has installed one. Followers that are silent or cannot store it do
+    /// not count, or the log would grow for ever.
     fn needed_after(&self, now: LocalTime) -> LogIndex {
         let Role::Leader(leader) = &self.role else { return LogIndex(u64::MAX) };
         let span_ns = self.config.timing.election_timeout_max_ns;
@@ -203,14 +202,18 @@ impl Core {
             .followers
             .iter()
             .filter(|(_, progress)| progress.heard_at.is_within_ns(span_ns, now));
-        let going_on = heard.filter(|(_, progress)| !progress.is_stuck());
-        let behind = |progress: &Progress| {
+        let progressing = heard.filter(|(_, progress)| !progress.is_stuck());
+
+        let resumes_after = |progress: &Progress| {
             progress
                 .snapshot()
                 .map(|last| last.index)
                 .or(progress.catches_up().then_some(progress.matched))
         };
-        going_on.filter_map(|(_, progress)| behind(progress)).min().unwrap_or(LogIndex(u64::MAX))
+        progressing
+            .filter_map(|(_, progress)| resumes_after(progress))
+            .min()
+            .unwrap_or(LogIndex(u64::MAX))
     }
 
     fn purge(&mut self, through: LogId, out: &mut impl Output) {
@@ -223,9 +226,9 @@ impl Core {
         out.push(Effect::Purge { id, through });
     }
 
-    /// Takes a snapshot over that covers more than the node has committed, or a damaged entry. A
+    /// Installs a snapshot that covers more than the node has committed, or a damaged entry. A
     /// log that lacks its last entry begins anew after it.
-    fn take_over(
+    fn install_snapshot(
         &mut self,
         now: LocalTime,
         asked: Option<Envelope>,
@@ -234,12 +237,12 @@ impl Core {
         out: &mut impl Output,
     ) {
         if !matches!(self.role, Role::Follower(_)) && last.index > self.commit {
-            // The node has campaigned meanwhile, with its present log. The next leader will feed it
-            // again.
+            // The node has campaigned meanwhile, with its present log. The next leader will send
+            // another snapshot.
             return;
         }
 
-        // A crash may take the term from the log, and leave a snapshot or a database with entries
+        // A crash may lose the write of a term, and leave a snapshot or a database with entries
         // of that term.
         if last.term > self.hard.term {
             self.adopt_term(now, last.term, out);
@@ -250,6 +253,9 @@ impl Core {
         let was_damaged = self.log.is_damaged();
         if last.index > self.commit {
             self.persist_hard_state_if_changed(out);
+
+            // If the log has the snapshot's last entry, the later ones must stay: this node may
+            // have acknowledged them. Otherwise they are a deposed leader's, and must go.
             let is_known = self.log.holds(last);
             mutant!(
                 self.config,
@@ -281,12 +287,8 @@ impl Core {
                 (follower.tail, follower.gap) = (follower.tail.max(last.index), None);
                 follower.heard_at = now;
             }
-            self.answer(
-                asked,
-                Body::Appended { matched: last.index },
-                self.everything_so_far(),
-                out,
-            );
+            let ack = Body::Appended { matched: last.index };
+            self.answer(asked, ack, self.everything_so_far(), out);
         }
     }
 
@@ -294,11 +296,11 @@ impl Core {
     /// damaged one.
     #[cold]
     pub(super) fn report_repair(&self, last: LogId, out: &mut impl Output) {
-        let behind = || self.log.iter().filter(|(id, _)| id.index > last.index);
-        if behind().any(|(_, payload)| matches!(payload, View::Damaged(_))) {
+        let later = || self.log.iter().filter(|(id, _)| id.index > last.index);
+        if later().any(|(_, payload)| matches!(payload, View::Damaged(_))) {
             return;
         }
-        for id in [last].into_iter().chain(behind().map(|(id, _)| id)) {
+        for id in [last].into_iter().chain(later().map(|(id, _)| id)) {
             if let Some(hash) = self.log.hash_at(id.index) {
                 out.push(Effect::Observe(Observation::Repaired { id, hash }));
             }
@@ -369,7 +371,7 @@ impl Core {
         let Role::Leader(leader) = &mut self.role else { return };
         let Some(progress) = leader.progress_mut(answer.from.node) else { return };
         if damaged && progress.snapshot().is_none() {
-            // The follower lacks an entry.
+            // No transfer is in flight, so this is the request of a follower with a damaged disk.
             let covering = last.index.max(LogIndex(1));
             if newest.index >= covering {
                 progress.begin_repair(newest);
@@ -382,9 +384,11 @@ impl Core {
             return;
         }
 
-        if damaged && last.term == Term(0) {
+        let repeats_request = damaged && last.term == Term(0);
+        if repeats_request {
             return progress.asks_again();
         }
+
         let is_present = answer.session == progress.session && progress.snapshot() == Some(last);
         if is_present && damaged {
             progress.feed_snapshot(newest);
@@ -401,13 +405,13 @@ impl Core {
 
     /// Asks the leader for a snapshot, if this follower cannot continue without one.
     pub(super) fn ask_for_snapshot(&self, asked: Envelope, out: &mut impl Output) {
-        let stays_damaged = self.seeks_in_vain() || self.repairs_in_vain();
+        let stays_damaged = self.has_asked_for_repair_in_vain() || self.repairs_in_vain();
         let lacks = self.lacks.filter(|_| self.lacks_state() || stays_damaged);
-        // It does not acknowledge a damaged entry, so it never learns that the others have
+        // The node does not acknowledge a damaged entry, so it never learns that the others have
         // committed that one.
         let blocks = || self.log.lost_behind(self.commit).filter(|_| stays_damaged);
         if let Some(lacks) = lacks.or_else(blocks) {
-            // Without a term, nobody takes it for a snapshot that was damaged on its way.
+            // Term 0 distinguishes this request from the report of a snapshot that arrived damaged.
             let last = LogId { term: Term(0), ..lacks };
             self.answer(
                 asked,

@@ -45,18 +45,19 @@ impl Core {
         body: &Body,
         claim: Claim<'_>,
     ) -> Option<Refusal> {
+        let has_later_term = asked.term > self.hard.term;
+        let is_answer_of_removed =
+            || self.has_removed(asked.from.node) && body.told_if_late().is_none();
+
         match claim {
             _ if asked.term < self.hard.term => None,
             Claim::MayVote => self
                 .is_bound(now, asked.from.node)
                 .or_else(|| self.is_hopeless_stranger(now, asked, body)),
-            _ if asked.term > self.hard.term && matches!(body, Body::RequestEntries { .. }) => {
+            _ if has_later_term && matches!(body, Body::RequestEntries { .. }) => {
                 self.is_bound(now, asked.from.node)
             }
-            _ if asked.term > self.hard.term
-                && self.has_removed(asked.from.node)
-                && body.told_if_late().is_none() =>
-            {
+            _ if has_later_term && is_answer_of_removed() => {
                 self.leader_is_alive(now).then_some(Refusal::LeaderIsAlive)
             }
             _ => None,
@@ -78,7 +79,8 @@ impl Core {
         let is_behind = matches!(body, Body::RequestVote { last } if *last < self.log.last());
         let is_stranger =
             !self.config.elections.pre_vote && !self.membership().contains(asked.from.node);
-        (is_behind && is_stranger && asked.term > self.hard.term && now >= self.outrun_until)
+        let was_stale = now < self.outrun_until;
+        (is_behind && is_stranger && asked.term > self.hard.term && !was_stale)
             .then_some(Refusal::UnknownSender)
     }
 
@@ -97,9 +99,9 @@ impl Core {
         let relies = |(leader, heard_at): (NodeId, LocalTime)| {
             leader != candidate && heard_at.is_within_ns(span_ns, now)
         };
-        let is_bound = self.leader() != Some(candidate) && self.leader_is_alive(now)
-            || self.heard_before.is_some_and(relies);
-        is_bound.then_some(Refusal::LeaderIsAlive)
+        let has_other_leader = self.leader() != Some(candidate) && self.leader_is_alive(now);
+        let backs_older_lease = self.heard_before.is_some_and(relies);
+        (has_other_leader || backs_older_lease).then_some(Refusal::LeaderIsAlive)
     }
 
     fn leader_is_alive(&self, now: LocalTime) -> bool {

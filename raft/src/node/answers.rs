@@ -65,7 +65,7 @@ impl<S: StateMachine> Running<S> {
     /// Gives up forwarded commands that did not come back in time. They may be lost, or may still
     /// take effect. Two of the longest election timeouts are enough for a working leader, and for
     /// the next one if the leader fails.
-    pub(super) fn give_up_what_may_be_lost(
+    pub(super) fn expire_forwards(
         &mut self,
         now: LocalTime,
         election_timeout_max_ns: u64,
@@ -78,7 +78,7 @@ impl<S: StateMachine> Running<S> {
         }
     }
 
-    pub(super) fn give_up_what_was_passed_on(&mut self, out: &mut Effects<Node<S>>) {
+    pub(super) fn abandon_forwards(&mut self, out: &mut Effects<Node<S>>) {
         while let Some(ticket) = self.waiting.take_forward_before(LocalTime(u64::MAX), 0) {
             out.push(Effect::Reply { to: ticket, reply: Reply::Unknown });
         }
@@ -111,7 +111,7 @@ impl<S: StateMachine> Running<S> {
 
     /// Answers the clients of a leadership that is over. The outcome of its proposals is unknown,
     /// and its reads must go to the next leader.
-    pub(super) fn give_up_what_a_leadership_left(&mut self, out: &mut Effects<Node<S>>) {
+    pub(super) fn answer_after_stepping_down(&mut self, out: &mut Effects<Node<S>>) {
         let leads = match self.core.role() {
             Role::Leader(_) => Some(self.core.hard_state().term),
             Role::Follower(_) | Role::PreCandidate(_) | Role::Candidate(_) => None,

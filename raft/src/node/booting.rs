@@ -149,12 +149,13 @@ impl<S: StateMachine> Node<S> {
         {
             return self.start_running(now, recovered, &[], Some(restored), out);
         }
+
         let next = Booting::begin(recovered, Vec::new(), &mut self.store, out);
-        self.boot_on(now, next, out);
+        self.continue_boot(now, next, out);
     }
 
     /// Handles the completion of an operation while a snapshot is being restored.
-    pub(super) fn restore_on(
+    pub(super) fn continue_restore(
         &mut self,
         now: LocalTime,
         op: OpId,
@@ -165,11 +166,11 @@ impl<S: StateMachine> Node<S> {
             std::mem::replace(&mut self.phase, NodePhase::Recovering)
         {
             let next = booting.disk_done(&self.config, op, result, &mut self.store, out);
-            self.boot_on(now, next, out);
+            self.continue_boot(now, next, out);
         }
     }
 
-    fn boot_on(&mut self, now: LocalTime, next: Next<S>, out: &mut Effects<Self>) {
+    fn continue_boot(&mut self, now: LocalTime, next: Next<S>, out: &mut Effects<Self>) {
         let (recovered, skipped, restored) = match next {
             Next::Reads(booting) => {
                 self.phase = NodePhase::Restoring(booting);
@@ -179,19 +180,18 @@ impl<S: StateMachine> Node<S> {
             Next::StartsEmpty(recovered, skipped) => (*recovered, skipped, None),
         };
 
-        skipped
-            .iter()
-            .for_each(|(last, _)| out.observe(Observation::SnapshotDropped { last: *last }));
+        for (last, _) in &skipped {
+            out.observe(Observation::SnapshotDropped { last: *last });
+        }
 
         // An outdated database may still be the newest state that can be read.
         let persisted =
             skipped.first().and_then(|_| persisted::restore(&self.config, &recovered.log));
         let restored =
             restored.into_iter().chain(persisted).max_by_key(|(header, _)| header.last.index);
-        if restored.is_none()
-            && recovered.log.head().index > LogIndex(0)
-            && !may_get_another(&recovered, self.config.raft.me.node)
-        {
+
+        let has_lost_state = restored.is_none() && recovered.log.head().index > LogIndex(0);
+        if has_lost_state && !may_get_another(&recovered, self.config.raft.me.node) {
             return self.halt_without_state(&skipped, out);
         }
         self.start_running(now, recovered, &skipped, restored, out);
@@ -227,11 +227,13 @@ impl<S: StateMachine> Node<S> {
         } = recovered;
         let is_lost = restored.is_none() && log.head().index > LogIndex(0);
 
-        // Nothing else has the state that is lost, and the next start may be able to read it.
+        // A damaged snapshot stays if nothing else has its state. The next start may be able to
+        // read it.
         let helps = |last: LogId| {
             fits(&log, last) && (is_lost || !skipped.contains(&(last, Condition::Damaged)))
         };
         let snapshots = snapshots.into_iter().partition(|(last, _)| helps(*last));
+
         let (restored, applier) = restored.unzip();
         let lost = published.filter(|_| is_lost);
         let (last, hash) = match restored.as_ref().or(lost.as_deref()) {
@@ -265,6 +267,7 @@ impl<S: StateMachine> Node<S> {
         if self.config.machine.streams_snapshots() && self.config.machine.has_light_snapshots() {
             self.store.try_room();
         }
+
         self.phase = NodePhase::Running(Box::new(Running {
             core,
             snapshots: Snapshots::new(&self.config, snapshots, snapshot_parts, applier.applied())
@@ -282,7 +285,7 @@ impl<S: StateMachine> Node<S> {
         }));
 
         if let Some(header) = restored {
-            self.take_over(now, None, &header, None, out);
+            self.install_snapshot(now, None, &header, None, out);
         } else if let (Some(header), NodePhase::Running(running)) = (lost, &mut self.phase) {
             let Running { core, outbox, waiting, snapshots, .. } = &mut **running;
             core.lack_state(
@@ -294,8 +297,8 @@ impl<S: StateMachine> Node<S> {
     }
 }
 
-/// Returns whether another member may send the snapshot that the log names. A single member may
-/// have got company since.
+/// Returns whether another member may send the snapshot that the log names. Even if that snapshot
+/// names no other member, a later entry may add one.
 fn may_get_another(recovered: &Recovered, me: NodeId) -> bool {
     let Some(lost) = &recovered.published else { return false };
     let mut later = recovered.log.iter().filter(|(id, _)| id.index > lost.last.index);

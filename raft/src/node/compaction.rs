@@ -1,5 +1,5 @@
-//! The part of a node that takes snapshots when they are due, purges the log after them, and takes
-//! a leader's snapshot over.
+//! The part of a node that takes snapshots when they are due, purges the entries that they cover,
+//! and installs a leader's snapshot.
 //!
 //! Not here: the files ([`super::snapshots`]), the rules of consensus ([`crate::core::snapshots`]).
 
@@ -22,7 +22,12 @@ use crate::types::{LocalTime, LogId, LogIndex};
 
 impl<S: StateMachine> Node<S> {
     #[cold]
-    pub(super) fn on_news(&mut self, now: LocalTime, news: News<S>, out: &mut Effects<Self>) {
+    pub(super) fn on_snapshot_event(
+        &mut self,
+        now: LocalTime,
+        news: News<S>,
+        out: &mut Effects<Self>,
+    ) {
         match news {
             News::Input(input) => self.step(now, core::Input::Snapshot(input), out),
             News::Unreadable(to, last) => {
@@ -32,9 +37,9 @@ impl<S: StateMachine> Node<S> {
                 self.step(now, core::Input::Snapshot(SnapshotInput::Read { to, part: None }), out);
             }
             News::Counted(counted) => self.on_counted(now, counted, out),
-            News::Dropped(last) => self.log_no_snapshot(last, out),
+            News::Dropped(last) => self.on_snapshot_dropped(last, out),
             News::Restored(applier, header, asked) => {
-                self.take_over(now, Some(applier), &header, Some(asked), out)
+                self.install_snapshot(now, Some(applier), &header, Some(asked), out)
             }
             News::Taken(last) => {
                 out.observe(Observation::SnapshotTaken { last });
@@ -55,8 +60,8 @@ impl<S: StateMachine> Node<S> {
         }
     }
 
-    /// Offers the newest snapshot to followers whose guard has no room for an older one. That one
-    /// would keep its file and the log.
+    /// Offers the newest snapshot to followers that ignore an older one for lack of disk space. A
+    /// stuck transfer would keep the leader from removing that file and purging its log.
     fn replace_ignored(&mut self, now: LocalTime, out: &mut Effects<Self>) {
         let Some(core) = self.core().filter(|_| self.trailing_bytes.is_some()) else { return };
         for (to, _) in Vec::from_iter(core.ignored_transfers()) {
@@ -64,12 +69,13 @@ impl<S: StateMachine> Node<S> {
         }
     }
 
-    /// The last entry that the log no longer needs, beside a snapshot up to `last`. At most so many
-    /// bytes trail it.
+    /// The last entry that the log no longer needs once a snapshot reaches `last`. Some covered
+    /// entries stay for lagging followers, within `trailing_bytes`.
     pub(super) fn purge_to(&self, last: LogId, trailing_bytes: Option<u64>) -> LogIndex {
         let Some(Running { core, snapshots, damaged_through, .. }) = self.running() else {
             return LogIndex(0);
         };
+
         let surplus =
             trailing_bytes.map_or(LogIndex(0), |bytes| end_of_surplus(core, last.index, bytes));
         let surplus = surplus.max(last.index.min(*damaged_through));
@@ -77,12 +83,15 @@ impl<S: StateMachine> Node<S> {
             LogIndex(last.index.0.saturating_sub(self.config.raft.snapshots.trailing_entries))
                 .max(surplus);
         let usual = core.kept_for_replicas().map_or(usual, |kept| usual.min(kept));
+
         let awaits_next =
             self.running().is_some_and(|running| running.purges_later(&self.store, last.index));
-        if self.has_member_among(&self.lacking.snapshots) || awaits_next {
+        let has_older_member = self.has_member_among(&self.lacking.snapshots);
+        let sheds_damage = core.log().is_damaged() && !core.is_witness();
+        if has_older_member || awaits_next {
             LogIndex(0)
-        } else if snapshots.room() == Room::Short || core.log().is_damaged() && !core.is_witness() {
-            last.index // The snapshot covers entries that are damaged here.
+        } else if snapshots.room() == Room::Short || sheds_damage {
+            last.index
         } else {
             // A witness may have the only copy of the entries after the damage, and its snapshot
             // helps nobody else.
@@ -96,16 +105,16 @@ impl<S: StateMachine> Node<S> {
     }
 
     #[cold]
-    fn log_no_snapshot(&mut self, last: LogId, out: &mut Effects<Self>) {
+    fn on_snapshot_dropped(&mut self, last: LogId, out: &mut Effects<Self>) {
         out.observe(Observation::SnapshotDropped { last });
         let NodePhase::Running(running) = &mut self.phase else { return };
         running.refuse_snapshots(out);
         running.snapshots.retry_rejected();
     }
 
-    /// Lets the core take a snapshot over, and then the applier. At a boot, the applier has the
+    /// Installs a snapshot in the core, and then in the applier. At a boot, the applier has the
     /// state already.
-    pub(super) fn take_over(
+    pub(super) fn install_snapshot(
         &mut self,
         now: LocalTime,
         applier: Option<Box<Applier<S>>>,
@@ -126,28 +135,22 @@ impl<S: StateMachine> Node<S> {
             core::Input::Snapshot(input),
             &mut EffectSink { store: &mut self.store, outbox, waiting, snapshots, out },
         );
-        if core.commit_index() >= header.last.index {
+        // The core ignores the snapshot if the node has campaigned during the transfer.
+        let is_installed = core.commit_index() >= header.last.index;
+        if is_installed {
             core.know_members(header.last.index, &header.members);
         }
 
-        let is_news = match applier {
-            Some(applier) if mutant!(self.config.raft, OldSnapshotInstalled) => {
-                running.seat.replace(*applier);
-                true
-            }
-            Some(applier)
-                if core.commit_index() >= header.last.index
-                    && applier.applied() > running.seat.applied() =>
-            {
-                running.seat.replace(*applier);
-                true
-            }
-            Some(_) => false,
-            None => true,
-        };
+        // The node may have applied later entries meanwhile. The snapshot would undo them.
+        let is_ahead = |applier: &Applier<S>| applier.applied() > running.seat.applied();
+        let is_new_state = applier.as_deref().is_none_or(|it| is_installed && is_ahead(it));
+        mutant!(self.config.raft, OldSnapshotInstalled, is_new_state = true);
+        if is_new_state && let Some(applier) = applier {
+            running.seat.replace(*applier);
+        }
 
         if let Some(applier) =
-            running.seat.here().filter(|applier| is_news && applier.witness().is_none())
+            running.seat.here().filter(|applier| is_new_state && applier.witness().is_none())
         {
             out.observe(Observation::Restored {
                 index: applier.applied(),
@@ -155,26 +158,23 @@ impl<S: StateMachine> Node<S> {
             });
         }
 
-        // The state may come from a database. Followers and `squall wal revive` need a snapshot of
-        // the purged entries.
-        let is_offered =
-            running.core.log().head().index > LogIndex(0) && running.core.snapshot() == header.last;
-        let is_uncovered = is_offered && running.snapshots.kept.len_of(header.last).is_none();
-
-        // A database with light snapshots covers them itself, once it has persisted a state that
-        // came from a file.
-        let is_uncovered = if running.snapshots.is_light() {
-            running.snapshots.kept.len_of(header.last).is_some()
+        let has_file = running.snapshots.kept.len_of(header.last).is_some();
+        let needs_snapshot = if running.snapshots.is_light() {
+            // The database must persist the state that it has got from the file.
+            has_file
         } else {
-            is_uncovered
+            // The state may come from a database. Followers and `squallctl wal revive` need a file
+            // for the purged entries.
+            let is_purged = running.core.log().head().index > LogIndex(0);
+            is_purged && running.core.snapshot() == header.last && !has_file
         };
-
-        if running.core.log().is_damaged() || is_uncovered {
+        if needs_snapshot || running.core.log().is_damaged() {
             running.snapshots.schedule.take_soon();
         }
-        if running.snapshots.kept.len_of(header.last).is_none() {
+        if !has_file {
             running.offer_another(header.last);
         }
+
         self.follow_up(now, out);
     }
 
@@ -182,7 +182,7 @@ impl<S: StateMachine> Node<S> {
     #[inline(never)]
     pub(super) fn work_on_snapshots(&mut self, now: LocalTime, out: &mut Effects<Self>) {
         if self.running().is_some_and(|running| running.snapshots.is_light()) {
-            self.take_received_over(now, out);
+            self.install_received(now, out);
             self.order_files(now, out);
         }
         self.take_snapshot_if_due(now, out);
@@ -195,7 +195,7 @@ impl<S: StateMachine> Node<S> {
         }
 
         if core.membership().has_witnesses() {
-            self.feed_witnesses(now, out);
+            self.send_to_witnesses(now, out);
         }
         let NodePhase::Running(running) = &mut self.phase else { return };
 
@@ -204,7 +204,7 @@ impl<S: StateMachine> Node<S> {
             running.snapshots.backups.release();
         }
 
-        // Before the next file is begun, because the disk may have no room for both.
+        // Old files go before the next one is begun, because the disk may have no room for both.
         if running.snapshots.has_surplus(self.config.raft.snapshots.retained)
             && running.may_remove_snapshots()
         {
@@ -257,7 +257,7 @@ impl<S: StateMachine> Node<S> {
                 running.snapshots.answer(last.index, out);
             } else {
                 running.snapshots.schedule.take_no_more();
-                self.log_no_snapshot(last, out);
+                self.on_snapshot_dropped(last, out);
             }
         }
         mutant!(self.config.raft, PurgeBeforeSnapshot, self.purge_early(now, last, out));
@@ -310,7 +310,7 @@ impl<S: StateMachine> Running<S> {
     }
 }
 
-/// The last entry that must go, so that the entries between it and `last` fit into so many bytes.
+/// The last entry that must be purged, so that the later ones up to `last` fit into `room` bytes.
 fn end_of_surplus(core: &Core, last: LogIndex, mut room: u64) -> LogIndex {
     let is_too_much = |index: &LogIndex| {
         room.checked_sub(core.log().payload_bytes(*index)).map(|left| room = left).is_none()

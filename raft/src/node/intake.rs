@@ -46,7 +46,8 @@ impl<S: StateMachine> Node<S> {
 
     fn propose(&mut self, now: LocalTime, proposals: Proposals, out: &mut Effects<Self>) {
         self.step(now, core::Input::Propose(proposals), out);
-        // Not earlier: all commands of a batch are offered before this step decides on any of them.
+        // Each command that may be forwarded was noted before the step. Only now is it known which
+        // ones were not.
         if let NodePhase::Running(running) = &mut self.phase {
             running.waiting.withdraw_offers();
         }
@@ -79,6 +80,7 @@ impl<S: StateMachine> Node<S> {
                 }
                 return None;
             }
+
             Request::LeaseQuery { query } if has_leases => {
                 running.waiting.add_query(id, query);
                 self.step(now, core::Input::LeaseRead { ticket: id }, out);
@@ -90,7 +92,7 @@ impl<S: StateMachine> Node<S> {
                 return None;
             }
             Request::FollowerQuery { query } => {
-                // An older leader does not know the question.
+                // A leader of an older release does not know `RequestReadIndex`.
                 let asks = running
                     .core
                     .leader()
@@ -104,6 +106,7 @@ impl<S: StateMachine> Node<S> {
                 self.step(now, input, out);
                 return None;
             }
+
             Request::Members => {
                 let (since, members) = running.core.present_members();
                 out.push(Effect::Reply {
@@ -130,6 +133,7 @@ impl<S: StateMachine> Node<S> {
                 out.push(Effect::Reply { to: id, reply: Reply::Refused(Refused::NoSnapshot) });
                 return None;
             }
+
             Request::Change(change) => {
                 match self.adapt(change) {
                     Err(node) => {
@@ -152,6 +156,7 @@ impl<S: StateMachine> Node<S> {
                 self.step(now, core::Input::HandOver { ticket: id, to, within_ns }, out);
                 return None;
             }
+
             Request::Register => Command::Register,
             Request::Command { session, sequence, first_outstanding, command } => {
                 Command::Session { session, sequence, first_outstanding, command }

@@ -77,7 +77,7 @@ impl<S: StateMachine> Node<S> {
         }
     }
 
-    pub(super) fn take_received_over(&mut self, now: LocalTime, out: &mut Effects<Self>) {
+    pub(super) fn install_received(&mut self, now: LocalTime, out: &mut Effects<Self>) {
         let NodePhase::Running(running) = &mut self.phase else { return };
         let follows = matches!(running.core.role(), Role::Follower(_));
         if let Some(news) = running
@@ -85,7 +85,7 @@ impl<S: StateMachine> Node<S> {
             .here()
             .and_then(|old| running.snapshots.persist_received(&self.config, old, follows))
         {
-            self.on_news(now, news, out);
+            self.on_snapshot_event(now, news, out);
         }
     }
 

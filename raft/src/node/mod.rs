@@ -391,7 +391,7 @@ impl<S: StateMachine> Node<S> {
                 // acknowledges nothing.
                 self.step(now, core::Input::DiskFailed, out);
                 if let NodePhase::Running(running) = &mut self.phase {
-                    running.give_up_what_was_passed_on(out);
+                    running.abandon_forwards(out);
                 }
                 let text = self.store.stop().map_or(error.reason(), |stop| stop.reason);
                 self.halt(HaltReason::Log(text), Some(Box::new(error)), out);
@@ -418,7 +418,7 @@ impl<S: StateMachine> Node<S> {
 
         match &mut self.phase {
             NodePhase::Restoring(_) => {
-                self.restore_on(now, op, result, out);
+                self.continue_restore(now, op, result, out);
                 true
             }
             NodePhase::Running(running) if running.rereads_with(op) => {
@@ -434,7 +434,7 @@ impl<S: StateMachine> Node<S> {
                     running.core.disk_worked(now);
                 }
                 if let Some(news) = news {
-                    self.on_news(now, news, out);
+                    self.on_snapshot_event(now, news, out);
                 }
                 self.follow_up(now, out);
                 true
@@ -472,6 +472,7 @@ impl<S: StateMachine> Node<S> {
             ExpiryByLocalClock | ExpiryKeepsSession,
             running.seat.plant(self.config.raft.bug, now)
         );
+
         running.plan_for_room(&self.store);
         if running.applies_at_once(&self.config.raft, self.pace) {
             running.apply_committed(&mut self.store, out);
@@ -481,12 +482,8 @@ impl<S: StateMachine> Node<S> {
 
         if !running.waiting.is_idle() {
             running.answer_queries(self.answerable.as_mut(), out);
-            running.give_up_what_a_leadership_left(out);
-            running.give_up_what_may_be_lost(
-                now,
-                self.config.raft.timing.election_timeout_max_ns,
-                out,
-            );
+            running.answer_after_stepping_down(out);
+            running.expire_forwards(now, self.config.raft.timing.election_timeout_max_ns, out);
         }
 
         if running.is_other_kind() {
@@ -499,14 +496,16 @@ impl<S: StateMachine> Node<S> {
         core.note_applied(seat.applied(), &mut sink);
         core.evict(&mut sink);
         snapshots.schedule.follow_members(&self.config.raft, core, seat.applied());
-        if snapshots.schedule.is_due(seat.applied())
-            || snapshots.room() != Room::Enough
-            || self.store.holds_rotation()
+
+        let is_short_of_room = snapshots.room() != Room::Enough || self.store.holds_rotation();
+        let has_snapshot_work = snapshots.schedule.is_due(seat.applied())
             || snapshots.has_work()
-            || snapshots.has_surplus(self.config.raft.snapshots.retained)
-        {
+            || snapshots.has_surplus(self.config.raft.snapshots.retained);
+        if is_short_of_room || has_snapshot_work {
             self.work_on_snapshots(now, out);
         }
+
+        // The flush comes last, so that all writes of this step share one fsync.
         self.store.flush(out);
     }
 }
@@ -540,12 +539,15 @@ impl<S: StateMachine> core::Output for EffectSink<'_, S> {
                 self.store.publish(id, through, self.snapshots.newest())
             }
             core::Effect::Mend { entries } => self.store.mend(entries),
+
             core::Effect::ReadPart { to, last, offset } => {
                 self.snapshots.sending.want(Wanted { to, last, offset })
             }
             core::Effect::SnapshotDamaged { last } => self.snapshots.replace(last),
             core::Effect::SnapshotWanted { covering } => self.snapshots.want_file(covering),
             core::Effect::KeepPart { asked, part } => self.snapshots.receive(&asked, *part),
+
+            // The node has made these requests itself, so no client waits.
             core::Effect::Proposed { ticket: NOBODY, .. }
             | core::Effect::Refused { ticket: NOBODY, .. }
             | core::Effect::ChangeRefused { ticket: NOBODY, .. }
@@ -572,6 +574,7 @@ impl<S: StateMachine> core::Output for EffectSink<'_, S> {
             core::Effect::Abandoned { ticket } => {
                 self.out.push(Effect::Reply { to: ticket, reply: Reply::Unknown })
             }
+
             core::Effect::Observe(observation) => {
                 if matches!(
                     observation,

@@ -29,7 +29,8 @@ impl Outbox {
         after: IoId,
         out: &mut Effects<Node<S>>,
     ) {
-        if after > self.durable && after.seq > 0 {
+        let promises_something = after.seq > 0;
+        if promises_something && after > self.durable {
             self.waiting.push_back((after, message));
         } else {
             push(message, out);

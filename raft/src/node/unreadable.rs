@@ -97,6 +97,6 @@ impl<S: StateMachine> Node<S> {
         let NodePhase::Running(running) = &mut self.phase else { return };
         running.snapshots.kept.note_whole(header.last);
         running.snapshots.schedule = Schedule::behind(&self.config, header.last.index);
-        self.take_over(now, Some(applier), &header, None, out);
+        self.install_snapshot(now, Some(applier), &header, None, out);
     }
 }

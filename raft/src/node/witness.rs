@@ -58,7 +58,7 @@ impl<S: StateMachine> Node<S> {
 
     /// Sends the witnesses that need a snapshot one without a state. There is nothing to read for
     /// it.
-    pub(super) fn feed_witnesses(&mut self, now: LocalTime, out: &mut Effects<Self>) {
+    pub(super) fn send_to_witnesses(&mut self, now: LocalTime, out: &mut Effects<Self>) {
         let NodePhase::Running(running) = &mut self.phase else { return };
         let Running { core, outbox, waiting, snapshots, .. } = &mut **running;
         // Each part may make the core ask for the next one.

@@ -1,4 +1,4 @@
-//! Scenario files that say what an operator admin requests, and the reports about them.
+//! Scenario files with admin requests, and the reports about them.
 
 use crate::support::{Folder, Said};
 

@@ -252,7 +252,7 @@ impl<E: Env> ClusterClient<E> {
                 let request = || Request::Change(change.clone());
                 let why = match self
                     .shared
-                    .ask_on(&mut retry, until, &request, &mut Attempts::new())
+                    .ask_with(&mut retry, until, &request, &mut Attempts::new())
                     .await?
                 {
                     Verdict::Done(Reply::Changed { .. }) => return Ok(()),
@@ -430,7 +430,7 @@ impl<E: Env> ClusterClient<E> {
         Box::pin(async move {
             let (mut retry, barrier) = (Retry::for_barrier(), || self.new_barrier());
             // A barrier has no session, so its success is the answer that its session has expired.
-            while self.shared.ask_on(&mut retry, until, &barrier, &mut Attempts::new()).await?
+            while self.shared.ask_with(&mut retry, until, &barrier, &mut Attempts::new()).await?
                 != Verdict::Reopen
             {}
             Ok(Arc::clone(&lock(&self.shared.members)[retry.asked]))

@@ -1,5 +1,5 @@
-//! A client of the whole cluster. It finds the leader, repeats requests if that is safe, and has
-//! each command carried out once.
+//! A client of the whole cluster. It finds the leader, and retries requests so that each command is
+//! applied exactly once.
 //!
 //! ```
 //! # use std::time::Duration;
@@ -102,12 +102,12 @@ use crate::membership::ChangeError;
 use crate::node::request::{Refused, Reply, Request};
 use crate::types::{ClusterId, LocalTime, LogIndex, NodeId};
 
-/// Commands in flight at the same time. More commands wait. The value is half of what the numbers
-/// of a session allow, so that a slow command seldom delays the others.
+/// Commands in flight at the same time. More commands wait. The value is half of a session's window
+/// of sequence numbers, so that a slow command seldom delays the others.
 const COMMANDS_MAX: usize = 64;
 
-/// The most sessions of a client that [connects](ClusterClient::connect). It opens another one only
-/// while all others are full.
+/// The maximum number of sessions of a client that [connects](ClusterClient::connect). It opens
+/// another one only while all others are full.
 const SESSIONS_MAX: usize = 8;
 
 /// Time limit for a request, unless [`ClusterClient::within`] sets another one.
@@ -135,13 +135,13 @@ pub enum Failure {
     /// no effect.
     #[error("found no member of the cluster, and the request had no effect; {0}")]
     NoMember(Standing),
-    /// The members stay as they are.
+    /// The membership change was refused.
     #[error("the members stay as they are: {0}")]
     Change(ChangeError),
-    /// The leader stays.
+    /// The leadership transfer has failed.
     #[error("the leader stays: {0}")]
     Handover(HandoverError),
-    /// The call names a node that is no member. It had no effect.
+    /// The call names a node that is not a member. It had no effect.
     #[error("{0}")]
     UnknownMember(String),
     /// The node that the call needs is not at its address. It had no effect.
@@ -335,7 +335,7 @@ impl<E: Env> ClusterClient<E> {
         Self { timeout: Some(timeout), ..self.clone() }
     }
 
-    /// Has a command carried out once, and returns the state machine's answer.
+    /// Commits and applies a command exactly once, and returns the state machine's answer.
     ///
     /// # Errors
     /// See [`Failure`], which says whether the command may have taken effect.
@@ -366,12 +366,16 @@ impl<E: Env> ClusterClient<E> {
             let own = &shared.sessions[at];
             // The semaphore is never closed.
             let _place = shared.in_time(self.deadline_since(began), own.places.acquire()).await?;
+
+            // Retries keep the sequence number, so that members recognise a duplicate. This loop
+            // takes a new number only if the last one has certainly had no effect.
             loop {
                 let until = self.deadline_since(began);
                 let held = match shared.number(at, self.fence, until).await {
                     Err(Failure::OutOfTime(_)) if self.deadline_since(began) > until => continue,
                     held => held?,
                 };
+
                 let Number { session, sequence } = held.number;
                 let request = || {
                     let first_outstanding = lock(&own.window).first_awaited(held.number);
@@ -382,6 +386,7 @@ impl<E: Env> ClusterClient<E> {
                         command: command.clone(),
                     }
                 };
+
                 match shared.propose(self.fence, self.deadline_since(began), &request).await? {
                     Verdict::Reopen => lock(&own.window).close(session),
                     Verdict::Done(Reply::Applied { index, output }) => return Ok((index, output)),
@@ -420,20 +425,17 @@ impl<E: Env> ClusterClient<E> {
         Box::pin(async move {
             let request = || self.reading.request(query.clone());
             let earlier = &mut Attempts::new();
-            if self.reading == Reading::AnyMember
-                && let Ok(Reply::Answered { applied, output }) = self
-                    .shared
-                    .ask_member(
-                        self.shared.next_turn(),
-                        self.shared.attempt_ns(),
-                        self.deadline_since(began),
-                        request(),
-                        earlier,
-                    )
-                    .await
-            {
-                return Ok((applied, output));
+
+            // Members take turns with the first attempt. Any further one goes to the leader.
+            if self.reading == Reading::AnyMember {
+                let (turn, timeout_ns) = (self.shared.next_turn(), self.shared.attempt_ns());
+                let until = self.deadline_since(began);
+                let answer = self.shared.ask_member(turn, timeout_ns, until, request(), earlier);
+                if let Ok(Reply::Answered { applied, output }) = answer.await {
+                    return Ok((applied, output));
+                }
             }
+
             loop {
                 let until = self.deadline_since(began);
                 let answer = self.shared.ask(until, &request, earlier).await;
@@ -443,8 +445,8 @@ impl<E: Env> ClusterClient<E> {
                     }
                     Err(Failure::OutOfTime(_) | Failure::Unknown(_))
                         if self.deadline_since(began) > until => {}
-                    // A query has no effect, so a new request may tell a refusal that an unanswered
-                    // attempt has hidden.
+                    // After an unanswered attempt, a refusal counts as `Unknown`. A query has no
+                    // effect, so it can start afresh and report the refusal.
                     Err(Failure::Unknown(_))
                         if self.shared.env.now() < until && !self.shared.is_nobody_there() => {}
                     Err(Failure::Unknown(standing)) => return Err(Failure::OutOfTime(standing)),
@@ -540,16 +542,16 @@ impl<E: Env> ClientState<E> {
                 Ok(number) => return Ok(Held { session, number }),
                 Err(NoNumber::Full) => self.in_time(until, ended).await?,
                 Err(NoNumber::NoSession) => {
-                    // All callers wait for the first one, which may not be polled for long. So a
-                    // task does its work.
-                    let (this, (mut tell, opened)) = (Arc::clone(self), oneshot::channel());
+                    // A task opens the session. If the first caller did, and its future were not
+                    // polled, all other callers would wait.
+                    let (this, (mut caller, opened)) = (Arc::clone(self), oneshot::channel());
                     self.env.spawn(async move {
                         let result = tokio::select! {
                             biased;
-                            () = tell.closed() => return,
+                            () = caller.closed() => return,
                             result = this.open_session(&this.sessions[at], fence, until) => result,
                         };
-                        drop(tell.send(result));
+                        drop(caller.send(result));
                     });
                     opened.await.unwrap_or_else(|_| Err(Failure::OutOfTime(self.standing())))?;
                 }
@@ -587,11 +589,11 @@ impl<E: Env> ClientState<E> {
         request: &(dyn Fn() -> Request + Sync),
         earlier: &mut Attempts,
     ) -> Result<Verdict, Failure> {
-        self.ask_on(&mut Retry::default(), until, request, earlier).await
+        self.ask_with(&mut Retry::default(), until, request, earlier).await
     }
 
     /// Like [`Self::ask`], with the memory of earlier attempts.
-    async fn ask_on(
+    async fn ask_with(
         &self,
         retry: &mut Retry,
         until: LocalTime,
@@ -599,6 +601,7 @@ impl<E: Env> ClientState<E> {
         earlier: &mut Attempts,
     ) -> Result<Verdict, Failure> {
         loop {
+            // This comes before the look at the route, so that no change in between is missed.
             let rerouted = self.rerouted.notified();
             let now = self.env.now();
             if now >= until {

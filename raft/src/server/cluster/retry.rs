@@ -1,9 +1,9 @@
-//! The meaning of an answer for the caller. The request took effect, it certainly did not, or
-//! nobody can tell.
+//! Retries: decides after each attempt whether a request is repeated, and what its caller may
+//! conclude.
 //!
-//! The answer to one attempt says nothing about an earlier attempt without an answer. So a request
-//! remembers whether any attempt may have taken effect. From then on, only the state machine's
-//! answer is definite.
+//! The answer to one attempt says nothing about an earlier, unanswered one. A leader may commit a
+//! command and crash, and its successor may then refuse the retry. So a request remembers whether
+//! any attempt may have taken effect. From then on, only the state machine's answer is definite.
 //!
 //! Not here: the choice of the member to ask ([`super::route`]).
 
@@ -16,15 +16,17 @@ use crate::types::LocalTime;
 /// attempt without an answer doubles it. Otherwise repeated requests would overload a slow cluster.
 const TIMEOUT_NS: u64 = 500_000_000;
 
-/// An attempt at a membership change waits for at least so many latencies. A change has up to three
-/// commits, and a wait for its members.
+/// An attempt at a membership change waits for at least this many commit latencies. A change has up
+/// to three commits, and a wait for its members.
 const CHANGE_LATENCIES: u64 = 8;
 
+/// A timeout or pause grows to at most 32 times its first value, so that a healed cluster is still
+/// found.
 const DOUBLINGS_MAX: u32 = 5;
 
-/// The answers [`Reply::Unknown`] after which a request is repeated at once. Changes of the leader
-/// cause a few. More of them mean that the request itself is the cause, as when its answer is too
-/// long for a message.
+/// The number of [`Reply::Unknown`] after which a request is repeated at once. Changes of the
+/// leader cause a few. More of them mean that the request itself is the cause, as when its answer
+/// is too long for a message.
 const PROMPT_REPEATS: u32 = 3;
 
 /// The first pause after them. Each further one doubles it.
@@ -41,7 +43,7 @@ pub(super) struct Retry {
     unanswered: u32,
     /// The member and the beginning of the first attempt without an answer.
     first_unanswered: Option<(usize, LocalTime)>,
-    /// The answers [`Reply::Unknown`].
+    /// The number of attempts that got [`Reply::Unknown`].
     unknown: u32,
     /// The position of the member that was asked last.
     pub(super) asked: usize,

@@ -28,9 +28,12 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         if !self.waiting.is_busy() {
             return self.serve_accepted();
         }
-        if self.waiting.set_task(true) {
+
+        let has_task = self.waiting.set_task(true);
+        if has_task {
             return;
         }
+
         // The caller's future may be dropped at any time, so a task of its own serves the queue.
         let this = self.this.clone();
         self.env.spawn(async move {
@@ -52,8 +55,10 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
     /// Hands all waiting requests to the node, including those of other tasks. Does nothing if
     /// another task has done so meanwhile.
     pub(in crate::server) fn serve_accepted(&self) {
-        // Before the lock, as in `handle`.
-        let _told = self.report_panic();
+        // After a panic this guard takes the lock, so it must be dropped after the lock's own
+        // guard.
+        let _on_panic = self.report_panic();
+
         let mut more = true;
         while more {
             let state = &mut *self.state();
@@ -62,6 +67,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             self.refuse_unreachable(&mut batch, state);
             add(&self.counters.batches, u64::from(batch.len() > 1));
             add(&self.counters.batches_full, u64::from(more));
+
             for part in [take_fenced(&mut batch, state.node.core()), batch] {
                 if let Some(input) = self.open(part, state) {
                     self.step_locked(input, state);
@@ -79,14 +85,15 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
                 .core()
                 .filter(|core| core.leader() == Some(self.me) && state.halted.is_none())?;
             let next = change.apply_to(core.membership()).ok()?;
-            let gains = |node: &NodeId| {
-                !core.membership().contains(*node)
-                    || next.is_voter(*node) && !core.membership().is_voter(*node)
+
+            let must_catch_up = |node: &NodeId| {
+                let is_promoted = next.is_voter(*node) && !core.membership().is_voter(*node);
+                !core.membership().contains(*node) || is_promoted
             };
             let is_known = |node: &NodeId| {
                 *node == self.me || next.address(*node).is_some() || self.peers.contains_key(node)
             };
-            next.members().into_iter().filter(gains).find(|node| !is_known(node))
+            next.members().into_iter().filter(must_catch_up).find(|node| !is_known(node))
         };
 
         for (request, reply_to) in

@@ -152,6 +152,15 @@ impl Log {
         self
     }
 
+    #[cfg(feature = "mutants")]
+    fn write_without_sync(&mut self, count: usize, options: &Options) -> DiskOp {
+        let mut batch = self.queue[..count].iter();
+        let has_hard_state =
+            batch.any(|(_, item)| matches!(item, Item::Persist(Persist::HardState(_))));
+        let write = self.write_batch(count);
+        crate::store::mutants::write(write, options, has_hard_state, self.cursor.offset)
+    }
+
     #[inline(always)]
     pub(super) fn note_queued(&mut self, id: IoId, item: &Item) {
         let (before, mut last) = self.queued;
@@ -191,8 +200,8 @@ impl Log {
         self.closed.purged(self.written.purged.index)
     }
 
-    /// Returns whether an operation may have to begin. Most inputs leave nothing, or the write
-    /// before is in flight.
+    /// Returns whether an operation may have to begin. It is a cheap test, because most inputs
+    /// write nothing or find a write in flight.
     #[inline]
     pub(super) fn has_work(&self) -> bool {
         let may_write = !self.queue.is_empty()
@@ -204,6 +213,7 @@ impl Log {
     /// The next operation, if there is something to do. No other write may be in flight.
     pub(super) fn next(&mut self, options: &Options) -> Option<DiskOp> {
         debug_assert!(self.task.is_none(), "one operation at a time");
+
         // All written data is durable now, so purged segments may be removed, unless one of them is
         // in use. Reads of other segments do not count, because they may follow each other without
         // a break.
@@ -212,16 +222,22 @@ impl Log {
         if self.closed.has_purged(purged) && !is_read() && !self.is_repairing() {
             return self.reclaim();
         }
-        if std::mem::take(&mut self.must_close) && self.cursor.offset > SECTOR {
+
+        // The first sector is the header. A segment without frames is never rotated, or a large
+        // frame would fit into none.
+        let has_frames = self.cursor.offset > SECTOR;
+        if std::mem::take(&mut self.must_close) && has_frames {
             return self.rotate(SECTOR, options);
         }
         if self.queue.is_empty() {
             return None;
         }
 
+        // Group commit: the values that were queued during the last write share one frame and one
+        // fsync.
         let (count, bytes_max) = self.measure_batch(options);
         let end = self.cursor.offset + bytes_max + SECTOR; // with room for a seal
-        if end > options.segment_bytes && self.cursor.offset > SECTOR {
+        if end > options.segment_bytes && has_frames {
             return if self.holds_rotation { None } else { self.rotate(bytes_max, options) };
         }
 
@@ -230,19 +246,12 @@ impl Log {
             return self.zero(range);
         }
 
-        #[cfg(feature = "mutants")]
-        let has_hard_state = self.queue[..count]
-            .iter()
-            .any(|(_, item)| matches!(item, Item::Persist(Persist::HardState(_))));
-
-        let write = self.write_batch(count);
         mutant!(
             options,
             EntriesNotSynced | LastFrameNotSynced,
-            write =
-                crate::store::mutants::write(write, options, has_hard_state, self.cursor.offset)
+            return Some(self.write_without_sync(count, options))
         );
-        Some(write)
+        Some(self.write_batch(count))
     }
 
     fn is_repairing(&self) -> bool {
@@ -278,6 +287,7 @@ impl Log {
         } else {
             BATCH_BYTES
         };
+
         let (mut count, mut body_bytes) = (0, 0);
         for (_, item) in &self.queue {
             // A purge has a frame of its own; it is rare.

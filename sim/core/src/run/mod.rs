@@ -9,11 +9,13 @@
 //! In the safety phase the planned faults happen. Then every fault ends that is not permanent.
 //! Within a stated number of election timeouts there must be a leader, a new commit, an outcome for
 //! every operation and equal replicas. Without permanent faults this holds for all nodes, otherwise
-//! for a healthy quorum of nodes that those faults leave alone. A run without such a healthy quorum
+//! for a *healthy quorum*, which those faults leave alone. A run without one
 //! ends at once.
 //!
 //! A run has one thread, and its plan is its only input. It is the same for every system under
-//! test. Not here: many runs and panics ([`crate::runner`]). Read next: [`Run`], then [`clients`],
+//! test.
+//!
+//! Not here: many runs and panics ([`crate::runner`]). Read next: [`Run`], then [`clients`],
 //! [`faults`], `phases`, [`finish`]. A system sees only `context`.
 
 #[doc(hidden)]
@@ -106,6 +108,7 @@ pub struct Run<S: System, A = World<<S as System>::Process>> {
     clients: Clients<S>,
     /// A reused buffer, empty between steps.
     actions: Vec<ClientAction<RequestOf<S>>>,
+    /// Finished requests that are sent once more, as a slow network would.
     late: Vec<(ClientId, NodeId, RequestOf<S>)>,
     phase: Phase,
     healing: Healing,
@@ -115,6 +118,7 @@ pub struct Run<S: System, A = World<<S as System>::Process>> {
     supervisor: Supervisor,
     /// Set if a fault of the plan has the target `Spare`. Other runs save the look at all disks.
     hits_spare: bool,
+    /// The present virtual time, and the number of events when it began.
     instant: (u64, u64),
     ended: Option<Ending>,
     /// The time of the answer for which the clients' history has no place.
@@ -208,6 +212,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
     ) -> Self {
         let Setup { plan, hooks, judge, nodes, settings, driver, cluster_clients, .. } = setup;
         let Setup { cannot, ignored, .. } = setup;
+
         let (entropy, mut outputs) = (Entropy::new(plan.seed), Outputs::default());
         let faults = Faults::new(
             Arc::new(plan.faults.clone()),
@@ -216,9 +221,10 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             plan.safety.0,
             &mut outputs,
         );
-
         let mut faults = faults.without(A::CANNOT).without(&cannot);
         faults.ignores(ignored);
+
+        // A check runs only if the arena provides the observations that it needs.
         let (checks, spec) = (options.checks, system.spec());
         let disks = checks && A::PROVIDES.contains(&Need::GhostDisks);
         let watch = Watch {
@@ -229,6 +235,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         };
         let spec = spec.filter(|_| checks && A::PROVIDES.contains(&Need::ClientHistory));
         let live = spec.map(|spec| Live::new(spec, options.search_max));
+
         let mut run = Self {
             arena: A::new(entropy, nodes, settings),
             judge: judge(&hooks, &plan, watch),
@@ -280,9 +287,11 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         for node in 1..=self.plan.nodes {
             self.start_node(node, observer);
         }
+
         self.wake(self.plan.safety.0, AlarmToken::SafetyEnds, observer);
         self.inject(outputs, observer);
         self.notify(Notice::Began, observer);
+
         for client in disorder::start_order(self.plan.clients.len()) {
             self.with_client(client, observer, |client, context| client.start(context));
         }
@@ -317,7 +326,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         &self.arena
     }
 
-    /// The arena and the judge, for tests that plant a bug behind the back of the faults.
+    /// The arena and the judge, for tests that inject a bug which no fault explains.
     #[doc(hidden)]
     pub const fn tamper(&mut self) -> (&mut A, &mut S::Judge) {
         (&mut self.arena, &mut self.judge)
@@ -352,6 +361,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
     /// Carries out one event of the arena and everything that follows from it.
     #[inline(never)]
     pub fn step(&mut self, observer: &mut Watcher<'_, S>) {
+        // The judge sees each event while it happens. Only alarms and replies come back here.
         let step = self.arena.step(&mut Both::of(&mut self.judge, observer));
         if self.are_hooks_due() {
             self.notify(Notice::Stepped, observer);
@@ -361,7 +371,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             Step::Internal => {}
             Step::AtDiskOp { node, nth } => self.at_disk_op(node, nth, observer),
             Step::Idle => self.stuck("nothing is left to happen".into()),
-            Step::External { token } => self.on_token(token, observer),
+            Step::External { token } => self.on_alarm(token, observer),
             Step::Reply { client, handle, from, reply } => {
                 if (client, handle) == OPERATOR {
                     self.notify(Notice::Answered(from, &reply), observer);
@@ -385,7 +395,9 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             self.ended = Some(Ending::Violated(violation));
         }
 
-        if !self.sight().halted.is_empty() || !self.sight().recovered.is_empty() {
+        let needs_supervisor =
+            !self.sight().halted.is_empty() || !self.sight().recovered.is_empty();
+        if needs_supervisor {
             self.supervise(observer);
         }
         self.check_budget();
@@ -419,6 +431,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         if self.instant.0 != now_ns {
             self.instant = (now_ns, events);
         }
+
         let at_this_instant = events - self.instant.1;
         let budget = EVENTS_PER_INSTANT_MAX + now_ns / 1_000 * (EVENTS_PER_SECOND_MAX / 1_000_000);
         if at_this_instant > EVENTS_PER_INSTANT_MAX {
@@ -432,7 +445,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         }
     }
 
-    fn on_token(&mut self, word: u64, observer: &mut Watcher<'_, S>) {
+    fn on_alarm(&mut self, word: u64, observer: &mut Watcher<'_, S>) {
         match AlarmToken::unpack(word) {
             Some(AlarmToken::Client { client, generation }) => {
                 self.with_client(client as usize, observer, |client, context| {
@@ -483,12 +496,14 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             self.clients.lend(&self.system, self.arena.now(), self.phase, &mut self.actions);
         let Some(client) = clients.get_mut(position) else { return };
         call(client, &mut context);
+
         let mut actions = std::mem::take(&mut self.actions);
         let id = ClientId(u32::try_from(position).unwrap_or(u32::MAX));
         for action in actions.drain(..) {
-            self.grant(id, action, observer);
+            self.perform_client_action(id, action, observer);
         }
         self.actions = actions;
+
         if self.clients.totals().in_flight == 0 {
             self.judge_so_far();
         }
@@ -507,7 +522,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         }
     }
 
-    fn grant(
+    fn perform_client_action(
         &mut self,
         client: ClientId,
         action: ClientAction<RequestOf<S>>,
@@ -551,11 +566,11 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
     fn send_late(&mut self, i: u32, observer: &mut Watcher<'_, S>) {
         // Each duplicate is an entry of the log, and replicas can only become equal when no more
         // entries come.
-        if self.arena.now() >= self.healing.quiet_at_ns
-            || self.phase != Phase::Safety && self.healing.quiet.is_some()
-        {
+        let is_quiet_healing = self.phase != Phase::Safety && self.healing.quiet.is_some();
+        if is_quiet_healing || self.arena.now() >= self.healing.quiet_at_ns {
             return;
         }
+
         if let Some((client, to, request)) = self.late.get(i as usize).cloned() {
             let to = self.sight().cluster.leader().map_or(to, NodeId);
             let mut both = Both::of(&mut self.judge, observer);

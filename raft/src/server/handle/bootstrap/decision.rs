@@ -7,8 +7,8 @@
 //!    cluster.
 //! 2. The number of nodes is known. Either each name stands for one node, or the settings give the
 //!    number. A name with several addresses and a load balancer show only the nodes that are up.
-//! 3. All those nodes tell that their lists reach the same nodes. So lists that overlap and differ
-//!    found nothing.
+//! 3. All those nodes report that their lists reach the same nodes. Otherwise, with the lists {A,
+//!    C} and {B, C}, both A and B could have the lowest id, and begin two clusters.
 //! 4. It has the lowest id of those that may bootstrap.
 //!
 //! Not here: the questions, the waits and the calls from outside the list ([`super::discovery`]).
@@ -44,9 +44,9 @@ impl<'a> Round<'a> {
             Ok(card) => card.process() == self.me,
             // A node may be unable to reach itself through the address that others use.
             Err(_) => {
+                let is_name_silent = || self.under(&seen.name).all(|seen| seen.card.is_err());
                 self.given == Some(&seen.address)
-                    || self.given == Some(&seen.name)
-                        && self.under(&seen.name).all(|seen| seen.card.is_err())
+                    || self.given == Some(&seen.name) && is_name_silent()
             }
         }
     }
@@ -91,8 +91,8 @@ impl<'a> Round<'a> {
         self.seen.iter().all(|seen| self.is_me(seen))
     }
 
-    /// The number of nodes that are most of the list, however it spells them; 0 if this node is
-    /// none of them.
+    /// A majority of the nodes in the list, or 0 if this node is not among them. Two spellings of a
+    /// node count once.
     pub fn majority(self) -> usize {
         // A name without an answer is one node, unless it is another spelling of an earlier one.
         let mut taken = BTreeSet::new();
@@ -107,15 +107,10 @@ impl<'a> Round<'a> {
             .filter(is_silent)
             .filter(is_new)
             .count();
-        self.expected
-            .or(self.is_listed().then(|| {
-                if mutant!(SpellingsCountTwice) {
-                    self.names()
-                } else {
-                    self.nodes().len() + silent
-                }
-            }))
-            .map_or(0, |nodes| nodes / 2 + 1)
+
+        let listed =
+            if mutant!(SpellingsCountTwice) { self.names() } else { self.nodes().len() + silent };
+        self.expected.or(self.is_listed().then_some(listed)).map_or(0, |nodes| nodes / 2 + 1)
     }
 
     /// Returns whether this node has reached itself without a proxy between.
@@ -126,16 +121,14 @@ impl<'a> Round<'a> {
         if parse(self.bound).is_none_or(|host| !host.is_unspecified()) {
             return seen.address == self.bound;
         }
+
         // A connection to one of a host's own addresses comes from that address.
         let is_source = |from: &str| match (parse(from), parse(&seen.address)) {
             (Some(from), Some(to)) => from == to || from.is_loopback() && to.is_loopback(),
             _ => from == seen.address,
         };
-        port(self.bound) == port(&seen.address)
-            && seen
-                .card
-                .as_ref()
-                .is_ok_and(|card| card.told.seen_from.as_deref().is_none_or(is_source))
+        let came_from_itself = |card: &Card| card.told.seen_from.as_deref().is_none_or(is_source);
+        port(self.bound) == port(&seen.address) && seen.card.as_ref().is_ok_and(came_from_itself)
     }
 
     /// The address at which the others reach this node. It is never a name or a balancer that leads
@@ -147,11 +140,13 @@ impl<'a> Round<'a> {
         };
         let own = || self.seen.iter().filter(|seen| self.is_me(seen));
         let direct = || own().filter(|seen| self.is_direct(seen));
+
         // A forwarded port cannot be told from a balancer, but a list that names the others one by
         // one names this node, too.
         let forwarded = || {
             own().find(|seen| is_own_name(seen) && (!self.is_alone() || self.expected == Some(1)))
         };
+
         self.given
             .or_else(|| direct().find(|seen| is_own_name(seen)).map(|seen| seen.name.as_str()))
             .or_else(|| direct().next().map(|seen| seen.address.as_str()))
@@ -162,9 +157,10 @@ impl<'a> Round<'a> {
     fn is_open(self, seen: &Sighting) -> bool {
         if self.is_alone() {
             let is_fixed = seen.name == seen.address || seen.name.starts_with("localhost:");
-            return self.given != Some(&seen.name)
-                && !(self.is_direct(seen) && (is_fixed || self.given.is_none()));
+            let is_only_mine = self.is_direct(seen) && (is_fixed || self.given.is_none());
+            return self.given != Some(&seen.name) && !is_only_mine;
         }
+
         let node = |seen: &Sighting| {
             if self.is_me(seen) {
                 Some(self.me.0)
@@ -200,11 +196,11 @@ impl<'a> Round<'a> {
         }
     }
 
-    /// The digest that this node tells after this round, if it has told `before` so far.
+    /// The digest that this node announces after this round. `before` is its last one.
     ///
-    /// It stays while one of the same nodes claims the bootstrap. That node asks again, and would
-    /// otherwise find its own claim in its way whenever its round is slower than ours. Any other
-    /// node still sees the claim by itself.
+    /// The digest stays while one of the same nodes claims the bootstrap. Otherwise A would claim,
+    /// B would see that and withdraw its digest, and A's second round would fail for that reason.
+    /// Other nodes still see the claim at A.
     pub fn bootstrappers_to_announce(self, before: Option<u64>) -> Option<u64> {
         let is_claimed = self.others().any(|(_, card)| card.cluster.is_some())
             && self.others().all(|(_, card)| card.told.is_starting)
@@ -225,7 +221,8 @@ impl<'a> Round<'a> {
                          `join` on all"
                     ));
                 }
-                // A node of 37f09a7 tells nothing. It bootstraps if it has the lowest id, too.
+                // A node of 37f09a7 announces no digest. It bootstraps if it has the lowest id,
+                // too.
                 None if told.start.is_some() => {
                     return Err(format!(
                         "{address} is not ready to bootstrap a cluster; see its log"

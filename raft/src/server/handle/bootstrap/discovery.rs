@@ -1,12 +1,13 @@
-//! The questions of a node before its server boots. With an empty folder it finds its cluster, or
-//! bootstraps one. With a used folder it looks for copies of that folder, and for its own address.
+//! Discovery: a node asks for its peers before its server boots. With an empty folder it finds its
+//! cluster, or bootstraps one. With a used folder it looks for copies of that folder, and for its
+//! own address.
 //!
 //! The node asks every address of its list, and answers the same question meanwhile
 //! ([`Responder`]).
 //!
 //! - If a cluster with a quorum answers, an empty node joins it. So a bootstrapper that has lost
 //!   its disk joins, too.
-//! - If the [census](super::decision) allows it, the node claims the bootstrap. It then asks all
+//! - If the [rules](super::decision) allow it, the node claims the bootstrap. It then asks all
 //!   again, and bootstraps only if that still holds. Of two nodes that claim at once, at least one
 //!   sees the other.
 //! - A member that calls stops the bootstrap. The node joins that caller only if its list names no
@@ -43,7 +44,7 @@ use crate::types::{ClusterId, LocalTime, NodeId, Peer};
 const PAUSE_NS: (u64, u64) = (20_000_000, 300_000_000);
 
 /// The time between two log lines about a wait.
-const TELL_NS: u64 = 5_000_000_000;
+const LOG_INTERVAL_NS: u64 = 5_000_000_000;
 
 /// The time in which a leader must show that it has a quorum.
 const QUORUM: Duration = Duration::from_secs(5);
@@ -116,7 +117,8 @@ impl<E: Env> Search<'_, E> {
         }
     }
 
-    /// Asks these names. A node that has found itself in its list tells that list.
+    /// Asks these names. A node that has found itself in its list also sends the digest of that
+    /// list.
     async fn ask(&self, names: &[String], is_listed: bool) -> Vec<Sighting> {
         let own = lock(&self.responder.answer).told.clone();
         let told = Introduction {
@@ -125,6 +127,9 @@ impl<E: Env> Search<'_, E> {
             list: own.list.filter(|_| is_listed),
             ..own
         };
+
+        // A load balancer shows one node at a time, so its address is asked several times for each
+        // node.
         let samples = SAMPLES.max(3 * self.settings.expected.unwrap_or(0));
         probe::survey(
             self.env,
@@ -136,10 +141,12 @@ impl<E: Env> Search<'_, E> {
 
     /// Asks until the node has a cluster and an address.
     pub async fn run(&self, known: Option<&Known>) -> Result<Outcome, BuildError> {
-        let (env, mut pauses) =
-            (self.env, Backoff::new(PAUSE_NS.0, PAUSE_NS.1, self.env.entropy()));
-        let (mut tell_at, mut is_listed) = (env.now().plus_ns(TELL_NS), false);
+        let env = self.env;
+        let mut pauses = Backoff::new(PAUSE_NS.0, PAUSE_NS.1, env.entropy());
+        let mut log_at = env.now().plus_ns(LOG_INTERVAL_NS);
+        let mut is_listed = false;
         self.check_own_address().await?;
+
         loop {
             let seen = self.ask(&self.settings.list, is_listed).await;
             let round = self.round(&seen);
@@ -162,11 +169,11 @@ impl<E: Env> Search<'_, E> {
                     });
                 }
                 Err(Obstacle::Passing(why)) if env.now() < self.until => {
-                    if env.now() >= tell_at {
+                    if env.now() >= log_at {
                         tracing::warn!(
                             target: "squall", node = self.me().0, "waits for a cluster: {why}"
                         );
-                        tell_at = env.now().plus_ns(TELL_NS);
+                        log_at = env.now().plus_ns(LOG_INTERVAL_NS);
                     }
                 }
                 Err(Obstacle::Passing(BuildError::Join(why))) => {
@@ -219,12 +226,12 @@ impl<E: Env> Search<'_, E> {
         let mut copies = round.others().filter(|(_, card)| {
             (card.cluster, card.node) == (Some(record.cluster), record.me.node)
         });
-        if let Some((seen, copy)) = copies
-            .find(|(_, copy)| *has_met_copy || !copy.told.yields)
-            .filter(|_| !mutant!(RestoredCopiesContinue))
+        let blocking = copies.find(|(_, copy)| *has_met_copy || !copy.told.yields);
+        if let Some((seen, copy)) = blocking
+            && !mutant!(RestoredCopiesContinue)
         {
-            // A supervisor starts this node again, also while the other one is down. Only a
-            // bootstrapper's folder could lead alone then.
+            // A supervisor may restart this node while the copy is down, so the folder remembers
+            // it. That matters only for a bootstrapper, which could lead alone.
             if !has_met_copy && record.is_bootstrapper() {
                 record::note_copy(self.env).await.map_err(Obstacle::Final)?;
             }
@@ -240,12 +247,12 @@ impl<E: Env> Search<'_, E> {
         let starting = round.others().filter(|(seen, _)| {
             !seen.status().is_ok_and(|it| it.role.is_some() || it.halted.is_some())
         });
-        let mut rivals = starting.filter_map(|(seen, card)| {
+        let mut of_other_clusters = starting.filter_map(|(seen, card)| {
             Some((&seen.address, card.cluster.filter(|it| *it != record.cluster)?))
         });
 
         if let Some((address, other)) =
-            rivals.next().filter(|_| *is_new_cluster && !mutant!(RestoresSplitCluster))
+            of_other_clusters.next().filter(|_| *is_new_cluster && !mutant!(RestoresSplitCluster))
         {
             return Err(refuse(format!(
                 "{address}: found a node of cluster {other} that starts, expected an empty one, \
@@ -256,9 +263,9 @@ impl<E: Env> Search<'_, E> {
         }
 
         if *has_met_copy {
-            if round.silent().next().is_some()
-                || round.expected.is_some_and(|nodes| round.nodes().len() < nodes)
-            {
+            let is_node_missing = round.silent().next().is_some()
+                || round.expected.is_some_and(|nodes| round.nodes().len() < nodes);
+            if is_node_missing {
                 return Err(Obstacle::Passing(BuildError::Contradiction(format!(
                     "{}this folder has met a copy of itself, so it starts only when the whole list \
                      answers without one; start the other nodes, or remove {} if this is the one \
@@ -282,10 +289,10 @@ impl<E: Env> Search<'_, E> {
             round.bootstrappers_to_announce(before).filter(|_| is_ready);
 
         let (calls, has_no_list) = (lock(&self.responder.calls).clone(), round.seen.is_empty());
+        // A calling member may belong to another deployment that had this address before.
+        let names_only_itself = || round.is_alone() && round.bootstrappers().is_ok();
         let former = calls.member.filter(|(_, has_same_list)| {
-            mutant!(JoinAnyCaller)
-                || has_no_list
-                || *has_same_list && round.is_alone() && round.bootstrappers().is_ok()
+            has_no_list || *has_same_list && names_only_itself() || mutant!(JoinAnyCaller)
         });
         let caller = calls
             .operator
@@ -296,7 +303,7 @@ impl<E: Env> Search<'_, E> {
 
         let result = match self.find_member(&seen).await {
             Ok(Some(record)) => self.own_address(round, true).map(|address| (record, address)),
-            Ok(None) => self.found(round).await,
+            Ok(None) => self.bootstrap(round).await,
             Err(obstacle) => Err(obstacle),
         };
         match result {
@@ -354,6 +361,7 @@ impl<E: Env> Search<'_, E> {
             )));
         }
 
+        // The drawn id is taken already.
         if status.member(self.me()).is_some() {
             lock(&self.responder.answer).node = draw_id(self.env);
             return Ok(None);
@@ -419,7 +427,7 @@ impl<E: Env> Search<'_, E> {
     }
 
     /// Bootstraps a cluster if it is this node's turn.
-    async fn found(&self, round: Round<'_>) -> Result<(Record, String), Obstacle> {
+    async fn bootstrap(&self, round: Round<'_>) -> Result<(Record, String), Obstacle> {
         if !self.settings.bootstraps() {
             return Err(wait(
                 "the folder is empty, and the settings forbid this node to bootstrap a cluster"
@@ -436,26 +444,29 @@ impl<E: Env> Search<'_, E> {
             return Err(wait(why.to_owned()));
         }
 
-        self.no_bootstrap
-            .clone()
-            .map_or_else(|| round.bootstraps().map_err(wait), |reason| Err(refuse(reason)))?;
-        let (me, cluster) = (
-            self.me(),
-            self.settings.cluster.unwrap_or_else(|| ClusterId(draw(self.env, DRAWN_DIGITS))),
-        );
+        if let Some(reason) = &self.no_bootstrap {
+            return Err(refuse(reason.clone()));
+        }
+        round.bootstraps().map_err(wait)?;
+
+        // The node claims first, and asks again afterwards. In the other order, two nodes could
+        // both see no claim, and then both bootstrap.
+        let me = self.me();
+        let cluster =
+            self.settings.cluster.unwrap_or_else(|| ClusterId(draw(self.env, DRAWN_DIGITS)));
         lock(&self.responder.answer).cluster = Some(cluster);
 
         let seen = self.ask(&self.settings.list, true).await;
         let again = self.round(&seen);
-        if again.bootstrappers() == Ok(bootstrappers)
-            && again.bootstraps().and_then(|()| self.check_calls(again)).is_ok()
-        {
+        let has_same_nodes = again.bootstrappers() == Ok(bootstrappers);
+        if has_same_nodes && again.bootstraps().is_ok() && self.check_calls(again).is_ok() {
             tracing::info!(target: "squall", node = me.0, "bootstraps cluster {cluster}");
             return Ok((
                 Record::of_bootstrapper(cluster, me, self.settings.machine.clone()),
                 address,
             ));
         }
+
         lock(&self.responder.answer).cluster = None;
         Err(wait("the answers of the list have changed".to_owned()))
     }

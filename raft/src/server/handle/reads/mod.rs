@@ -22,7 +22,8 @@ use crate::server::env::tasks::Boxed;
 use crate::server::queues::answers::{Answer, ReplyTo};
 use crate::types::LogIndex;
 
-/// The pause before a read is tried again, for example during an election.
+/// The pause before a read is tried again, for example during an election. It is short beside an
+/// election timeout, and long enough not to spin.
 const PAUSE_NS: u64 = 10_000_000;
 
 /// How recent the state of a read must be.
@@ -39,12 +40,13 @@ pub enum Consistency {
     /// It includes the entry with this index, such as that of an [earlier
     /// command](super::Done::index). It needs no leader.
     AtLeast(LogIndex),
-    /// It is what this member has now, which may be old. It needs no leader.
+    /// It is this member's present state, which may be stale. It needs no leader.
     Local,
 }
 
 impl<M: Replicated, E: Env> Raft<M, E> {
-    /// Looks at a state that reflects every command that was answered before, at any member.
+    /// Calls a closure with a state that reflects every command that was answered before, at any
+    /// member.
     ///
     /// The closure runs on the thread of the state machine. Commands wait for it, but elections and
     /// replication do not.
@@ -122,10 +124,12 @@ impl<E: Env> Untyped<E> {
     pub fn read(&self, consistency: Consistency, read: Read) -> Boxed<'_, Result<Value, Failure>> {
         let work = async move {
             self.catch_up(consistency).await?;
+
             let mut ticket = self.inner.reads.push(read);
             if self.inner.reads.needs_task() {
                 self.inner.env.spawn(Arc::clone(&self.inner).serve_reads());
             }
+
             match (&mut ticket.outcome).await {
                 Ok(Ok(Some(value))) => Ok(value),
                 Ok(Err(panic)) => resume_unwind(panic),
@@ -202,7 +206,8 @@ impl<E: Env> Untyped<E> {
         }
     }
 
-    /// Waits until the node could answer a query, and leaves it unanswered.
+    /// Waits until the node has applied the read index of a query. The query itself is empty, and
+    /// never runs.
     async fn confirm(&self, query: Request) -> Result<Result<(), Refused>, Failure> {
         let (shared, (caller, answer)) = (self.inner.running()?, oneshot::channel());
         shared.request(query, ReplyTo::Caller(caller));

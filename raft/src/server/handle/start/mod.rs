@@ -36,7 +36,7 @@ use crate::server::client::Options;
 use crate::server::client::probe::{Card, Sighting};
 use crate::server::cluster::{ClusterClient, Failure};
 use crate::server::connecting::cluster_pin::DRAWN_DIGITS;
-use crate::server::env::tasks::Boxed;
+use crate::server::env::tasks::{Boxed, lock};
 use crate::server::env::{Env, Listener as _};
 use crate::server::files::{Folder, PeersFile};
 use crate::server::limits::Limits;
@@ -49,15 +49,17 @@ use crate::server::tap::Tap;
 use crate::server::wire::{Introduction, MEMBERS_MAX};
 use crate::types::{BootNumber, ClusterId, NodeId};
 
+/// The default time limit of a join without progress. It leaves room for several elections.
 const JOIN_WITHIN: Duration = Duration::from_secs(30);
 
 /// The entries and the bytes of commands between two snapshots.
 const SNAPSHOT_AFTER: (u64, u64) = (50_000, 64 << 20);
 
+/// The entries that trail a snapshot may take 1/32 of the volume, so that the snapshots have room.
 /// See [`Machine::new_space`](super::Machine::new_space).
 const TRAILING_PART: u64 = 32;
 
-/// The least time for a handshake. One of TLS takes several round trips.
+/// The shortest time limit for a handshake, because TLS takes several round trips.
 const HANDSHAKE_NS: u64 = 1_000_000_000;
 
 impl<M: Replicated> Builder<M> {
@@ -79,8 +81,8 @@ impl<M: Replicated> Builder<M> {
     }
 
     /// Like [`Self::start`], in another environment, such as a simulator's. Its disk and its
-    /// network take the place of the folder, the network and the stores of this builder. `boot`
-    /// must be larger than at each earlier start on that disk.
+    /// network replace the folder, the network and the stores of this builder. `boot` must be
+    /// larger than at each earlier start on that disk.
     ///
     /// # Errors
     /// See [`BuildError`].
@@ -98,7 +100,7 @@ impl<M: Replicated> Builder<M> {
 
     /// Like [`Self::start_in`], but all state machines share one driver for each environment. That
     /// method cannot do so, because the builder may hold a tap for its own type of state machine.
-    /// This tap takes the place of that one.
+    /// This tap replaces that one.
     #[doc(hidden)]
     pub async fn start_erased_in<E: Env>(
         self,
@@ -127,6 +129,7 @@ impl Parts {
     fn open(self, settings: &mut Settings) -> Boxed<'_, Result<Opened, BuildError>> {
         Box::pin(async move {
             settings.check()?;
+
             let Parts { place, network, mut log, mut snapshots, .. } = self;
             let (mut native, boot, file) = match place {
                 Place::Memory(disk) => (Native::in_memory(disk.clone()), disk.next_boot(), None),
@@ -144,19 +147,18 @@ impl Parts {
                         .await
                         .map_err(BuildError::Folder)?;
                     let path = std::path::absolute(&path).unwrap_or(path);
-                    (
-                        Native::new(files),
-                        boot,
-                        Some(PeersFile::open(&path).map_err(BuildError::Folder)?),
-                    )
+                    let native = Native::new(files);
+                    (native, boot, Some(PeersFile::open(&path).map_err(BuildError::Folder)?))
                 }
             };
+
             if let Some(store) = log {
                 native = native.with_log_store(store);
             }
             if let Some(store) = snapshots {
                 native = native.with_snapshot_store(store);
             }
+
             let network = network.unwrap_or_else(|| Arc::new(Tcp::default()));
             #[cfg(feature = "tls")]
             let network = match self.tls {
@@ -175,6 +177,8 @@ impl Parts {
                 }
                 None => network,
             };
+
+            // No former peer can know a port that the operating system is about to choose.
             settings.may_be_expected &= !settings.listen.ends_with(":0");
             Ok((Standard::new(native, network), boot, file))
         })
@@ -225,13 +229,15 @@ impl Settings {
             .listen
             .strip_suffix(":0")
             .map_or_else(|| self.listen.clone(), |host| format!("{host}:1"));
-        let named = [("listen", &listen)]
+        // Only `advertise` must be an address that others can dial as it stands.
+        let named = [("listen", &listen, false)]
             .into_iter()
-            .chain(self.advertise.iter().map(|address| ("advertise", address)));
+            .chain(self.advertise.iter().map(|address| ("advertise", address, true)))
+            .chain(self.list.iter().map(|address| ("join", address, false)));
 
-        for (setting, address) in named.chain(self.list.iter().map(|address| ("join", address))) {
-            let is_nowhere = setting == "advertise"
-                && address.parse().is_ok_and(|at: SocketAddr| at.ip().is_unspecified());
+        for (setting, address, needs_host) in named {
+            let is_nowhere =
+                needs_host && address.parse().is_ok_and(|at: SocketAddr| at.ip().is_unspecified());
             if !is_address(address) || address.contains('/') || is_nowhere {
                 let found = address.escape_debug();
                 return Err(BuildError::Settings(format!(
@@ -273,14 +279,15 @@ impl Settings {
             initialize,
             ..config
         };
+
         let mut limits = Limits::for_config(&config);
         limits.handshake_ns = limits.handshake_ns.max(HANDSHAKE_NS);
         self.limits.iter().for_each(|change| change(&mut limits));
         (config, limits)
     }
 
-    /// Lets the guard of a `Machine` fit the settings to the volume. Returns the most bytes of the
-    /// entries that trail a snapshot.
+    /// Adapts the settings of a `Machine` to the size of its volume. Returns the limit in bytes for
+    /// the entries that trail a snapshot.
     async fn fit_to_volume<E: Env>(&mut self, env: &E, hooks: &Hooks<E>) -> Option<u64> {
         let space = hooks.space.clone().filter(|_| hooks.board.is_some())?;
         let disk = env.disk_usage().await?;
@@ -364,12 +371,14 @@ async fn prepare<E: Env>(
     told: Introduction,
 ) -> Result<Outcome, BuildError> {
     let node = known.as_ref().map_or_else(|| draw_id(env), |record| record.me.node);
-    let (cluster, given) =
-        (known.as_ref().map(|record| record.cluster), settings.own_address(&listener.address())?);
+    let cluster = known.as_ref().map(|record| record.cluster);
+    let given = settings.own_address(&listener.address())?;
     let yields = if known.is_some() { content.has_met_copy } else { !settings.bootstraps() };
     let (config, limits) =
         settings.for_engine(&Record::of_bootstrapper(ClusterId(1), node, String::new()), false);
     let scale = Scale::of(&config.timing);
+
+    // Nodes that start together ask each other, so each must answer while it asks.
     let told = Introduction {
         address: given.clone(),
         is_starting: true,
@@ -377,15 +386,18 @@ async fn prepare<E: Env>(
         election_timeout_ns: scale.to_tell(),
         ..told
     };
-
     let responder =
         Responder::new(Card { cluster, node, told, ..Card::default() }, settings.cluster);
+
     let known = known.map(|record| Known {
         has_peers: !record.peers.is_empty() || file.is_some_and(|file| file.addresses().len() > 1),
         is_new_cluster: record.is_bootstrapper() && !content.has_joined,
         has_met_copy: content.has_met_copy && !mutant!(CopyForgotten),
         record,
     });
+
+    // An empty folder may be a lost disk. The former peers then still dial this address, and three
+    // of their attempts must pass before the node may bootstrap another cluster.
     let quiet_ns =
         if settings.may_be_expected { limits.redial_max_ns.saturating_mul(3) } else { 0 };
     let within_ns = join_within_ns(settings, scale.max(Scale(limits.redial_max_ns)));
@@ -411,15 +423,18 @@ async fn prepare<E: Env>(
     let work = async {
         let mut outcome = search.run(known.as_ref()).await?;
         let record = &mut outcome.record;
-        // Each copy of a restored folder draws another origin here.
-        let draws = record.is_bootstrapper() && record.origin.is_none() && !content.was_used;
-        if draws {
+
+        // Each copy of a restored folder draws another origin here, so that two clusters
+        // from one backup can be told apart.
+        let needs_origin = record.is_bootstrapper() && record.origin.is_none() && !content.was_used;
+        if needs_origin {
             (record.origin, record.is_restored) = (Some(draw(env, DRAWN_DIGITS)), known.is_some());
         }
+
         if known.is_none() {
-            crate::server::env::tasks::lock(&responder.answer).cluster = Some(record.cluster);
+            lock(&responder.answer).cluster = Some(record.cluster);
             record.write(env).await?;
-        } else if draws {
+        } else if needs_origin {
             record.replace(env).await?;
         }
         Ok(outcome)
@@ -445,6 +460,7 @@ fn start<E: Env>(
     launcher: Launcher<E>,
 ) -> Boxed<'static, Result<Untyped<E>, BuildError>> {
     Box::pin(async move {
+        // 1. Find the node's identity: in its folder, or by discovery.
         let mut content = record::open(&env).await?;
         let known = settings.record_of(&env, &mut content).await?;
         let mut listener = listen_at(&env, &settings.listen).await?;
@@ -461,13 +477,14 @@ fn start<E: Env>(
             record::note_joined(&env).await?;
         }
 
+        // 2. Boot the server. It reads its log in the background.
         let trailing_bytes = settings.fit_to_volume(&env, &hooks).await;
         let (raft, limits) = settings.for_engine(&record, !content.was_used);
-        let (id, hub, silence) = (
-            record.me.node,
-            Arc::new(Hub::default()),
-            Duration::from_nanos(raft.timing.election_timeout_max_ns),
-        );
+        let id = record.me.node;
+        let hub = Arc::new(Hub::default());
+        let silence = Duration::from_nanos(raft.timing.election_timeout_max_ns);
+        let has_default_schedule = !settings.has_own_schedule
+            && (raft.snapshots.entries, raft.snapshots.bytes) == SNAPSHOT_AFTER;
         let profile = Profile {
             name: settings.name.clone(),
             machine: Some(record.machine.clone()),
@@ -480,13 +497,16 @@ fn start<E: Env>(
             space: hooks.space.clone(),
             trailing_bytes,
             awaits_epoch: Arc::new(AtomicBool::new(record.is_restored && !content.has_joined)),
-            snapshots_in_proportion: !settings.has_own_schedule
-                && (raft.snapshots.entries, raft.snapshots.bytes) == SNAPSHOT_AFTER,
+            snapshots_in_proportion: has_default_schedule,
             ..Profile::default()
         };
-        if let Some(board) = hooks.board.as_ref().filter(|_| record.machine != settings.machine) {
+
+        // A renamed state machine keeps the name by which its cluster knows it.
+        let is_renamed = record.machine != settings.machine;
+        if is_renamed && let Some(board) = &hooks.board {
             board.use_name(&record.machine);
         }
+
         let (peers, scale) = (record.peers.clone(), Scale::of(&raft.timing));
         let server = launcher(Launch {
             env: env.clone(),
@@ -498,6 +518,8 @@ fn start<E: Env>(
             profile,
             hub: Arc::clone(&hub),
         });
+
+        // 3. Give it a client, through which all calls of the handle go.
         let shared = server.node();
         let options =
             Options { codec: limits.codec, ..Options::new(record.cluster, id, address.as_str()) };
@@ -518,49 +540,38 @@ fn start<E: Env>(
             address,
             scale,
         });
-        if let Some(board) =
-            inner.hooks.board.as_ref().filter(|_| record.machine != settings.machine)
-        {
+
+        if is_renamed && let Some(board) = &inner.hooks.board {
             inner.client.name_tag().get_or_init(|| board.name_tag());
         }
         if !inner.has_joined() {
             record.peers.iter().for_each(|(node, address)| inner.client.know(*node, address));
         }
+        // The operator may have corrected addresses in the file `peers`.
         let edited =
             file.iter().flat_map(|file| file.addresses().clone()).filter(|_| content.was_used);
         edited.for_each(|(node, address)| inner.learn_address(node, &address));
-        let Settings { snapshot_interval, stops_when_removed, role, scrub_rate, .. } = settings;
-        let maintenance = Maintenance {
-            list: settings.list.clone(),
-            file,
-            snapshot_interval,
-            stops_when_removed,
+
+        let owner = Owner {
+            maintenance: spawn_maintenance(&inner, &settings, file),
+            inner: Arc::clone(&inner),
         };
-        let (list, member) = (settings.list.clone(), Arc::clone(&inner));
-        let maintenance = async move {
-            tokio::join!(
-                biased;
-                maintenance.run(Arc::clone(&member)),
-                health::watch(&member),
-                split_detection::watch(&member, &list),
-                health::folder::watch(&member, scrub_rate),
-                surplus::watch(&member),
-            );
-        };
-        let owner = Owner { maintenance: env.spawn(maintenance), inner: Arc::clone(&inner) };
         let raft = Untyped {
             client: inner.client.clone(),
             inner,
             _owner: Some(Arc::new(Mutex::new(owner))),
         };
+
+        // 4. Become a member, unless an earlier start has done that.
         let join = Join {
             list: &settings.list,
-            role,
+            role: settings.role,
             voters,
             within_ns: join_within_ns(&settings, scale),
             silence,
         };
-        take_part(&raft, &seen, join).await?;
+        become_member(&raft, &seen, join).await?;
+
         tracing::info!(
             target: "squall",
             node = id.0,
@@ -572,8 +583,32 @@ fn start<E: Env>(
     })
 }
 
+/// Starts the background work of a handle as one task, which ends with the handle's last clone.
+fn spawn_maintenance<E: Env>(
+    inner: &Arc<Inner<E>>,
+    settings: &Settings,
+    file: Option<PeersFile>,
+) -> E::Task {
+    let Settings { snapshot_interval, stops_when_removed, scrub_rate, .. } = *settings;
+    let list = settings.list.clone();
+    let maintenance =
+        Maintenance { list: list.clone(), file, snapshot_interval, stops_when_removed };
+
+    let member = Arc::clone(inner);
+    inner.env.spawn(async move {
+        tokio::join!(
+            biased;
+            maintenance.run(Arc::clone(&member)),
+            health::watch(&member),
+            split_detection::watch(&member, &list),
+            health::folder::watch(&member, scrub_rate),
+            surplus::watch(&member),
+        );
+    })
+}
+
 /// Makes a node whose server has booted a working member.
-async fn take_part<E: Env>(
+async fn become_member<E: Env>(
     raft: &Untyped<E>,
     seen: &[Sighting],
     join: Join<'_>,
@@ -594,6 +629,7 @@ async fn take_part<E: Env>(
     split_detection::members_among(&status, seen)
         .for_each(|(node, address)| raft.inner.learn_address(node, address));
     survey::begin(Arc::clone(&raft.inner)).await;
+
     if !raft.inner.has_joined() {
         raft.begin_epoch(join.within_ns).await?;
         raft.join(join).await?;
@@ -601,6 +637,8 @@ async fn take_part<E: Env>(
         raft.inner.has_joined.store(true, Ordering::Release);
         raft.client.follow(&raft.inner.status());
     }
+
+    // The task must not keep the member alive after the user has dropped the last handle.
     raft.inner.env.spawn(health::tend(Untyped { _owner: None, ..raft.clone() }));
     Ok(())
 }

@@ -3,13 +3,16 @@
 //!
 //! This module only decides: times and events come in, [`Action`]s go out. Faults may overlap. A
 //! node is up again when the last fault that holds it down has ended. Conditions are computed from
-//! the baseline and all faults in force. Not here: resolving targets (`targets`), carrying out
+//! the baseline and all faults in force.
+//!
+//! Not here: resolving targets (`targets`), carrying out
 //! actions ([`crate::run::Run`]). Read next: `waiting`, `holds`.
 
 pub mod actions;
 mod conditions;
 mod disks;
 mod holds;
+mod kinds;
 mod links;
 mod operators;
 mod processes;
@@ -22,17 +25,15 @@ use std::sync::Arc;
 use self::holds::{Holds, Of};
 use self::links::Chosen;
 use self::waiting::Waiting;
-use crate::disk::DiskFault;
 use crate::entropy::{Entropy, Owner, Stream};
 #[doc(inline)]
 pub use crate::fault_model::atlas;
-use crate::network::Trap;
 use crate::plan::{Ends, Fault, Network, When};
 use crate::run::cluster::Cluster;
-use crate::run::faults::actions::{Action, Alarm, AlarmKind, Outputs, RotPlace, Slip};
-use crate::run::faults::targets::{Links, directed, links_of, resolve_many, settle};
+use crate::run::faults::actions::{Action, Alarm, AlarmKind, Outputs, Slip};
+use crate::run::faults::targets::{Links, directed, settle};
 use crate::run::record::course::Struck;
-use crate::scenario::{Capability, Cut, Event, Family, Nanos, Range, Target, What};
+use crate::scenario::{Capability, Event, Family, Nanos, Range, Target};
 pub use crate::systems::engine::operator::rot;
 
 /// The faults of a plan during a run.
@@ -175,8 +176,8 @@ impl Faults {
         }
     }
 
-    /// Adapts the faults to an arena that lacks some capabilities. A fault that needs nothing else
-    /// is counted and not tried.
+    /// Adapts the faults to an arena that lacks some capabilities. A fault that consists only of
+    /// these is counted, and not injected.
     #[must_use]
     pub fn without(mut self, cannot: &[Capability]) -> Self {
         self.cannot.extend(cannot);
@@ -321,9 +322,9 @@ impl Faults {
     /// begins.
     pub fn heal(&mut self, outputs: &mut Outputs) {
         self.phase_ends_ns = 0;
-        let passing =
+        let is_temporary =
             |i: &u32| self.plan.get(*i as usize).is_none_or(|fault| fault.ends != Ends::Never);
-        let ending: Vec<u32> = self.active.keys().copied().filter(passing).collect();
+        let ending: Vec<u32> = self.active.keys().copied().filter(is_temporary).collect();
         for i in ending {
             self.end(i, outputs);
         }
@@ -401,11 +402,15 @@ impl Faults {
         if ends_ns <= now_ns && !fault.what.is_instant() {
             return;
         }
-        if fault.what.asks_for().iter().all(|capability| self.cannot.contains(capability)) {
+
+        let is_inexpressible = fault.what.asks_for().iter().all(|it| self.cannot.contains(it));
+        if is_inexpressible {
             *self.inexpressible.entry(fault.what.kind()).or_default() += 1;
             return;
         }
 
+        // Each fault has its own stream. Otherwise the shrinker could not remove a fault without
+        // changing the targets of all later ones.
         let mut stream = self.entropy.stream(Owner::Target, fault.key());
         if self.is_branch && stream.below(2) == 0 {
             return;
@@ -422,8 +427,8 @@ impl Faults {
         if fault.what.family() != Family::Operator {
             *self.took_effect.entry(fault.what.kind()).or_default() += 1;
         }
-        let (ends_ns, leader) =
-            (if fault.what.is_instant() { now_ns } else { ends_ns }, cluster.leader());
+        let ends_ns = if fault.what.is_instant() { now_ns } else { ends_ns };
+        let leader = cluster.leader();
         self.struck.push(Struck {
             fault: i as usize,
             at_ns: now_ns,
@@ -447,241 +452,6 @@ impl Faults {
         self.recompute(&changed, outputs);
         if !fault.what.is_instant() && fault.ends != Ends::Never {
             outputs.alarms.push(Alarm { at_ns: ends_ns, what: AlarmKind::End(i) });
-        }
-    }
-
-    /// Resolves the target and outputs the immediate actions. Nothing happens if no node matches.
-    fn hit_targets(
-        &mut self,
-        (i, fault): (u32, &Fault),
-        what: &What,
-        cluster: &Cluster,
-        stream: &mut Stream,
-        outputs: &mut Outputs,
-    ) -> (Hit, Vec<u64>) {
-        let outside_atlas = fault.outside_atlas;
-        let mut hit = |target: &Target| resolve_many(target, cluster, stream);
-        #[deny(clippy::wildcard_enum_match_arm)]
-        match what {
-            What::Kill(who) => self.take_down(hit(who), Action::Kill, outputs),
-            What::PowerLoss(who) => self.take_down(hit(who), Action::PowerLoss, outputs),
-            What::Pause(who) => {
-                let nodes = hit(who);
-                self.pause(i, &nodes, outputs);
-                (Hit::Paused(nodes.clone()), nodes)
-            }
-            What::Suspend(who) => {
-                let nodes = hit(who);
-                self.pause(i, &nodes, outputs);
-                (Hit::Suspended(nodes.clone()), nodes)
-            }
-            What::Slow { who, stops, runs } => {
-                let nodes = hit(who);
-                self.pause(i, &nodes, outputs);
-                (
-                    Hit::Slowed {
-                        nodes: nodes.clone(),
-                        spans: Spans { down: *stops, up: *runs },
-                        stopped: true,
-                    },
-                    nodes,
-                )
-            }
-            What::Cut(cut) => {
-                let (links, nodes) = cut_links(cut, cluster, stream, outputs);
-                (Hit::Links(links), nodes)
-            }
-            What::Flap { cut, down, up } => {
-                let (links, nodes) = cut_links(cut, cluster, stream, outputs);
-                (
-                    Hit::Flapping {
-                        links,
-                        spans: Spans { down: *down, up: *up },
-                        cut: true,
-                        turns: 0,
-                    },
-                    nodes,
-                )
-            }
-            What::Link { from, to, latency, loss_ppm, duplicate_ppm, reorder_ppm } => {
-                let (links, nodes) = directed(from, to, cluster, stream);
-                let [loss_ppm, duplicate_ppm, reorder_ppm] =
-                    [loss_ppm, duplicate_ppm, reorder_ppm].map(|rate| rate.map(|rate| rate.low));
-                (
-                    Hit::Weather(
-                        links,
-                        Weather { latency: *latency, loss_ppm, duplicate_ppm, reorder_ppm },
-                    ),
-                    nodes,
-                )
-            }
-            What::Messages { from, to, kinds, latency, loss_ppm } => {
-                let (links, nodes) = directed(from, to, cluster, stream);
-                let loss_ppm = loss_ppm.map(|rate| rate.low);
-                (
-                    Hit::Messages(
-                        links,
-                        Chosen { kinds: kinds.clone(), latency: *latency, loss_ppm },
-                    ),
-                    nodes,
-                )
-            }
-            What::Message { from, to, kind, skip, fate } => {
-                let (links, nodes) = directed(from, to, cluster, stream);
-                let trap = Trap { kind: kind.clone(), skip: skip.low, fate: *fate };
-                outputs.actions.extend(links.into_iter().map(|(from, to)| Action::Trap {
-                    from,
-                    to,
-                    trap: trap.clone(),
-                }));
-                (Hit::Nothing, nodes)
-            }
-            What::QuietHealing(_) | What::LightSnapshots { .. } => {
-                (Hit::Nothing, cluster.ids().collect())
-            }
-            What::Bandwidth { from, to, bytes_per_second } => {
-                let (links, nodes) = directed(from, to, cluster, stream);
-                (Hit::Bandwidth(links, bytes_per_second.low), nodes)
-            }
-            What::Garble { from, to, ppm } => {
-                let (links, nodes) = directed(from, to, cluster, stream);
-                (Hit::Garbled(links, ppm.low), nodes)
-            }
-            What::Reset { from, to } => {
-                let (links, nodes) = directed(from, to, cluster, stream);
-                // A connection carries both directions, but `All` to `All` names both links.
-                let pairs: BTreeSet<_> =
-                    links.iter().map(|&(from, to)| (from.min(to), from.max(to))).collect();
-                outputs
-                    .actions
-                    .extend(pairs.into_iter().map(|(one, other)| Action::Reset { one, other }));
-                (Hit::Nothing, nodes)
-            }
-            What::SlowFsync { who, fsync } => {
-                let nodes = hit(who);
-                (Hit::Syncs(nodes.clone(), *fsync), nodes)
-            }
-            What::StallDisk(who) => {
-                let nodes = hit(who);
-                (Hit::Stalled(nodes.clone()), nodes)
-            }
-            What::DiskErrors { who, on, error, times } => {
-                let (on, error) = (disks::kinds(on), disks::failure(*error));
-                let disk = DiskFault::Errors {
-                    on,
-                    error,
-                    times: times.map(|times| times.low),
-                    outside_atlas,
-                };
-                inflict((i, fault), hit(who), disk, outputs)
-            }
-            What::FullDisk { who, free } => {
-                inflict((i, fault), hit(who), DiskFault::Full { free_bytes: free.low }, outputs)
-            }
-            What::LyingFsync(who) => {
-                inflict((i, fault), hit(who), DiskFault::Lying { outside_atlas }, outputs)
-            }
-            What::BitRot { who, bits, within_ppm } => {
-                let within_ppm = (within_ppm.low, within_ppm.high);
-                let disk =
-                    DiskFault::Rot { key: fault.key(), bits: bits.low, within_ppm, outside_atlas };
-                let (_, nodes) = inflict((i, fault), hit(who), disk, outputs);
-                (Hit::Nothing, nodes)
-            }
-            What::RotAt { who, bits, segment, entry } => {
-                let nodes = hit(who);
-                let places = [
-                    segment.map(|nth| RotPlace::Segment(nth.low)),
-                    entry.map(|index| RotPlace::Entry(index.low)),
-                ];
-                for (node, place) in nodes
-                    .iter()
-                    .flat_map(|node| places.into_iter().flatten().map(|place| (*node, place)))
-                {
-                    let (key, bits) = (fault.key(), bits.low);
-                    outputs.actions.push(Action::Rot {
-                        node,
-                        fault: i,
-                        key,
-                        bits,
-                        place,
-                        outside_atlas,
-                    });
-                }
-                (Hit::Nothing, nodes)
-            }
-            What::Misdirect { who, reads, writes } => {
-                let disk =
-                    DiskFault::Misdirect { reads: reads.low, writes: writes.low, outside_atlas };
-                inflict((i, fault), hit(who), disk, outputs)
-            }
-            What::WipeDisk(who) | What::Renew(who) => {
-                let nodes = hit(who);
-                for &node in &nodes {
-                    self.take_down(vec![node], Action::PowerLoss, outputs);
-                    inflict((i, fault), vec![node], DiskFault::Wipe, outputs);
-                    outputs
-                        .actions
-                        .extend(matches!(what, What::Renew(_)).then_some(Action::Renew(node)));
-                }
-                (Hit::Down(nodes.clone()), nodes)
-            }
-            What::LoseTail(who) => self.slip(i, hit(who), &Slip::LostTail, outputs),
-            What::RestoreBackup { who, age } => {
-                self.slip(i, hit(who), &Slip::Backup(age.low), outputs)
-            }
-            What::Reinitialize(who) => self.slip(i, hit(who), &Slip::EmptyFolder, outputs),
-            What::FirstMembers { who, voters } => match (hit(who), hit(voters)) {
-                (_, voters) if voters.is_empty() => (Hit::Nothing, voters),
-                (nodes, voters) => self.slip(i, nodes, &Slip::FirstMembers(voters), outputs),
-            },
-            What::CloneMachine { who, age } => {
-                let nodes = hit(who);
-                self.swap(i, &nodes, &Slip::Clone(age.low), outputs);
-                (Hit::Cloned(nodes.clone()), nodes)
-            }
-            What::ReorderDisk(who) => inflict((i, fault), hit(who), DiskFault::Reorder, outputs),
-            What::ClockRate { who, rate_ppm } => {
-                let nodes = hit(who);
-                (Hit::ClockRate(nodes.clone(), rate_ppm.low), nodes)
-            }
-            What::ClockJump { who, by } => {
-                let nodes = hit(who);
-                for node in &nodes {
-                    let by_ns = stream.between(by.low.0, by.high.0);
-                    outputs.actions.push(Action::ClockJump { node: *node, by_ns });
-                }
-                (Hit::Nothing, nodes)
-            }
-            What::HandOver(_)
-            | What::Members(_)
-            | What::Change { .. }
-            | What::Campaign(_)
-            | What::Snapshot(_) => {
-                (Hit::Nothing, operators::order(i, what, None, cluster, stream, outputs))
-            }
-            What::Anything(_) => unreachable!("found {what:?} in a plan, expected a drawn fault"),
-            What::Ask { who, order } => {
-                let asked = hit(who);
-                let nodes = asked
-                    .into_iter()
-                    .flat_map(|to| operators::order(i, order, Some(to), cluster, stream, outputs));
-                (Hit::Nothing, nodes.collect())
-            }
-            What::Deploy { .. } => (Hit::Nothing, Vec::new()),
-            What::Scale { .. } => operators::life(i, what, hit(&Target::All), outputs),
-            What::Replace { who, .. }
-            | What::Restart(who)
-            | What::Move { who, .. }
-            | What::Upgrade(who)
-            | What::Rollback(who)
-            | What::Restore(who)
-            | What::Revive(who)
-            | What::Defect { who, .. }
-            | What::Unmount(who)
-            | What::Stranger(who) => operators::life(i, what, hit(who), outputs),
-            What::CutClients(who) => operators::cut_outside(hit(who), cluster, outputs),
-            _ => unreachable!("clippy demands an arm for each variant"),
         }
     }
 
@@ -722,7 +492,7 @@ impl Faults {
         }
     }
 
-    fn slow_on(&mut self, now_ns: u64, i: u32, outputs: &mut Outputs) {
+    fn toggle_pause(&mut self, now_ns: u64, i: u32, outputs: &mut Outputs) {
         let Some(Active { hit: Hit::Slowed { nodes, spans, stopped }, stream }) =
             self.active.get_mut(&i)
         else {
@@ -744,7 +514,7 @@ impl Faults {
     }
 
     fn flap(&mut self, now_ns: u64, i: u32, outputs: &mut Outputs) {
-        self.slow_on(now_ns, i, outputs);
+        self.toggle_pause(now_ns, i, outputs);
         let Some(Active { hit: Hit::Flapping { links, spans, cut, turns }, stream }) =
             self.active.get_mut(&i)
         else {
@@ -753,6 +523,7 @@ impl Faults {
 
         *cut = !*cut;
         *turns += 1;
+        // The links begin cut, so the third turn restores them for the second time.
         if *turns >= 3 {
             self.flapped.insert(i);
         }
@@ -769,35 +540,6 @@ impl Faults {
             .alarms
             .push(Alarm { at_ns: now_ns.saturating_add(turn_ns.max(1)), what: AlarmKind::Flap(i) });
     }
-}
-
-/// Outputs the injection of a disk fault, which the atlas may still forbid.
-fn inflict(
-    (i, fault): (u32, &Fault),
-    nodes: Vec<u64>,
-    what: DiskFault,
-    outputs: &mut Outputs,
-) -> (Hit, Vec<u64>) {
-    let outside_atlas = fault.outside_atlas;
-    outputs.actions.extend(nodes.iter().map(|node| Action::Inflict {
-        node: *node,
-        fault: i,
-        what,
-        outside_atlas,
-    }));
-    (Hit::Storage(nodes.clone()), nodes)
-}
-
-/// Outputs the cuts of links. If there is no link to cut, no node is hit.
-fn cut_links(
-    cut: &Cut,
-    cluster: &Cluster,
-    stream: &mut Stream,
-    outputs: &mut Outputs,
-) -> (Links, Vec<u64>) {
-    let (links, nodes) = links_of(cut, cluster, stream);
-    outputs.actions.extend(links.iter().map(|&(from, to)| Action::Cut { from, to }));
-    (links, nodes)
 }
 
 fn heal(links: &[(u64, u64)], outputs: &mut Outputs) {

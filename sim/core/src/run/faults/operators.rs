@@ -13,7 +13,7 @@ use crate::scenario::{Target, What};
 /// operator's.
 ///
 /// `asked` gets the admin requests that are otherwise meant for leaders.
-pub(super) fn order(
+pub(super) fn admin_request(
     fault: u32,
     what: &What,
     asked: Option<u64>,
@@ -65,7 +65,7 @@ fn places(targets: [Option<&Target>; 3], cluster: &Cluster, stream: &mut Stream)
 }
 
 /// Outputs a step in the life of a deployment.
-pub(super) fn life(
+pub(super) fn deployment(
     fault: u32,
     what: &What,
     nodes: Vec<u64>,

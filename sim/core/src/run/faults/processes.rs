@@ -25,7 +25,7 @@ impl Faults {
     }
 
     /// Ends processes, whose next start meets an operator error.
-    pub(super) fn slip(
+    pub(super) fn operator_error(
         &mut self,
         fault: u32,
         nodes: Vec<u64>,
@@ -45,7 +45,7 @@ impl Faults {
 
     /// Exchanges machines for their clones, or the reverse, and starts them at once.
     pub(super) fn swap(&mut self, fault: u32, nodes: &[u64], slip: &Slip, outputs: &mut Outputs) {
-        self.slip(fault, nodes.to_vec(), slip, outputs);
+        self.operator_error(fault, nodes.to_vec(), slip, outputs);
         self.let_start(nodes, outputs);
     }
 

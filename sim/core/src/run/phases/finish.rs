@@ -226,7 +226,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
     }
 }
 
-/// Searches a history for an admin request that a model allows.
+/// Searches a history for an order that a model allows.
 #[doc(hidden)]
 pub fn search<M: Model>(
     model: &M,

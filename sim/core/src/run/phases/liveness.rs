@@ -6,12 +6,17 @@
 //! everything is healed. Each system states its own demands.
 //!
 //! The time limit is [`settle_election_timeouts`](Plan::settle_election_timeouts). Its unit is the
-//! largest election timeout T on true clocks, and the healthy quorum's clocks are true now. A
-//! leader that cannot serve steps down within 2 T: a whole T without answers, noticed with the next
-//! heartbeat. Leader stickiness ends within T. The lowest priority waits 3 T longer. Clients that
-//! back off ask again within 11 T (eight times 400 ms at 300 ms). A leader needs 2 T to commit and
-//! to bring all replicas up to date. The rest is for elections: with 40 T these are 21 rounds, and
-//! each one elects a leader with a probability of more than a half.
+//! largest election timeout T on exact clocks, which the healthy quorum now has. The default of 40
+//! T covers:
+//!
+//! | time | for |
+//! | --- | --- |
+//! | 2 T | a leader that cannot serve to step down |
+//! | 1 T | leader stickiness to end |
+//! | 3 T | the delay of the lowest priority |
+//! | 21 T | as many elections, each of which succeeds with a probability above a half |
+//! | 11 T | clients that back off to ask again (eight times 400 ms, if T is 300 ms) |
+//! | 2 T | a commit, and all replicas to catch up |
 //!
 //! The second half of that time is quiet: clients begin no operations, no late duplicates are sent,
 //! and nothing from the safety phase is still in flight. Without such a pause the replicas of a
@@ -66,8 +71,8 @@ impl Healing {
 }
 
 impl<S: System, A: Arena<S::Process>> Run<S, A> {
-    /// Ends every temporary fault, picks the healthy quorum, and removes the bad conditions that
-    /// the healthy quorum had from the start.
+    /// Ends every temporary fault, picks the healthy quorum, and removes the bad conditions that it
+    /// had from the start.
     pub(in crate::run) fn heal(&mut self, observer: &mut Watcher<'_, S>) {
         let mut outputs = Outputs::default();
         self.faults.heal(&mut outputs);
@@ -87,24 +92,23 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         let half_ns = self.plan.settle_election_timeouts.saturating_mul(timeout_ns) / 2;
         self.healing.at_ns = now_ns;
         self.healing.quiet_at_ns = now_ns.saturating_add(half_ns);
+
         self.calm_down(observer);
         self.dismiss_clients(observer);
-        (self.phase, self.healing.progress) = (Phase::Healed, self.ask(Hooks::progress));
-        self.wake(
-            now_ns + half_ns.min(WORK_AFTER_HEALING * timeout_ns),
-            AlarmToken::WorkEnds,
-            observer,
-        );
+        self.healing.progress = self.ask(Hooks::progress);
+        self.phase = Phase::Healed;
+
+        let work_ns = half_ns.min(WORK_AFTER_HEALING * timeout_ns);
+        self.wake(now_ns + work_ns, AlarmToken::WorkEnds, observer);
         self.wake(now_ns + timeout_ns, AlarmToken::Poll, observer);
     }
 
-    /// Ends the clients that a quiet healing has no place for.
+    /// Stops the clients whose requests a quiet healing forbids.
     fn dismiss_clients(&mut self, observer: &mut Watcher<'_, S>) {
         let Some(quiet) = self.healing.quiet else { return };
         for at in 0..self.plan.clients.len() {
-            if quiet == Quiet::NoRequests
-                || self.plan.clients[at].operations.iter().any(|operation| operation.op != Op::Get)
-            {
+            let writes = self.plan.clients[at].operations.iter().any(|it| it.op != Op::Get);
+            if writes || quiet == Quiet::NoRequests {
                 self.with_client(at, observer, Client::close);
             }
         }
@@ -157,6 +161,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             self.arena.set_client_weather(id, settings::client_links(&network), both);
         }
 
+        // No slow disk operation or delayed message may reach into the quiet half.
         if self.plan.disk.slow.high.0 > self.healing.quiet_at_ns - self.healing.at_ns {
             let (_, mut cx) = self.lend(observer);
             cx.end_slow_operations();
