@@ -1,7 +1,7 @@
 //! Liveness after the faults have ended: a leader, a new commit, an outcome for every operation, an
 //! answer to every single request, and equal replicas. If some faults stay, this is demanded only
-//! of a core of nodes without them. There the leader must also stay in office, because a cluster
-//! that elects for ever looks healthy now and then.
+//! of a healthy quorum, which they spare. There the leader must also stay in office, because a
+//! cluster that elects for ever looks healthy now and then.
 //!
 //! This module only judges facts that the run collects at its end. The run decides how long to wait
 //! for them, and whether it can stop earlier.

@@ -48,7 +48,7 @@ pub struct GaveUp {
 }
 
 impl GaveUp {
-    /// Judges whether the node had a reason.
+    /// Checks that a disk fault explains why the node gave up.
     ///
     /// # Errors
     /// A violation of [`Property::Recoverability`].

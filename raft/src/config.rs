@@ -1,7 +1,7 @@
 //! The settings of a node: identity, timings and limits, and the relations that must hold between
 //! them.
 //!
-//! Read next: `core`, which obeys them.
+//! Read next: `core`, which uses them.
 
 use thiserror::Error;
 
@@ -37,7 +37,7 @@ pub struct Config {
     pub limits: Limits,
     /// The layout of the log on disk.
     pub log: Log,
-    /// When snapshots are taken, and what is kept.
+    /// The schedule and the retention of snapshots.
     pub snapshots: Snapshots,
     /// If true, the node may start with a folder that holds no log. Default false: such a member
     /// has lost its log, and with it its vote, so it must not start. Set it for the first start of
@@ -51,17 +51,17 @@ pub struct Config {
     /// setting, because the first release would keep them. No member may go back to that release
     /// afterwards.
     pub session_expiry_ns: u64,
-    /// The most by which this machine's clock may be faster or slower than true time, in
-    /// millionths. Only [`Request::LeaseQuery`](crate::node::request::Request::LeaseQuery) relies
-    /// on it, at all members. Default 10,000, which is 1 %: clocks that are being corrected differ
-    /// by at most a twentieth of it.
+    /// The maximum drift of this machine's clock from true time, in millionths. Only
+    /// [`Request::LeaseQuery`](crate::node::request::Request::LeaseQuery) relies on it, at all
+    /// members. Default 10,000, which is 1 %: clocks that are being corrected differ by at most a
+    /// twentieth of it.
     ///
     /// No value covers a clock that stops, as that of a paused or migrating virtual machine may. Do
     /// not use leases there.
     pub clock_drift_ppm: u32,
-    /// The most bytes that a start or a repair reads from the log at once, from [`PIECE_BYTES_MIN`]
-    /// to [`PIECE_BYTES_MAX`]. Default 4 MiB, which is the maximum: a quarter of it makes a start a
-    /// tenth slower, because one thread reads for another.
+    /// The maximum number of bytes that a start or a repair reads from the log at once, from
+    /// [`PIECE_BYTES_MIN`] to [`PIECE_BYTES_MAX`]. Default 4 MiB, which is the maximum: a quarter
+    /// of it makes a start a tenth slower, because one thread reads for another.
     pub piece_bytes: u64,
     /// The simulated duration of a command: the shortest and the longest. Default `(0, 0)`. It has
     /// no effect in a server, where each command takes the time that it needs.
@@ -174,10 +174,10 @@ impl Snapshots {
     }
 }
 
-/// The least [`Config::piece_bytes`].
+/// The minimum of [`Config::piece_bytes`].
 pub const PIECE_BYTES_MIN: u64 = 512;
 
-/// The most [`Config::piece_bytes`].
+/// The maximum of [`Config::piece_bytes`].
 pub const PIECE_BYTES_MAX: u64 = 4 << 20;
 
 /// Upper bound of [`Log::zero_ahead_bytes`]. A batch waits while the space is overwritten.

@@ -1,4 +1,4 @@
-//! The table of limits, and how often each has bound since the boot. The counts show operators what
+//! The table of limits, and how often each was hit since the boot. The counts show operators what
 //! holds a node back.
 //!
 //! A limit that rejects requests is counted for each request. A limit that delays something is
@@ -21,10 +21,10 @@ macro_rules! with_limits {
             inflight_appends_max: u32 = 256, 1 to 1 << 20, off 1 << 20;
             InflightAppends: "A follower is sent nothing more until it has acknowledged an append.",
 
-            /// Payload bytes in flight to one follower, at which no further append leaves, so that
-            /// they are exceeded by one append at most. Default 16 MiB: a round trip of 10 ms at 10
-            /// Gbit/s, and far less than 256 appends of full size would keep in memory for a
-            /// follower that hangs.
+            /// Payload bytes in flight to one follower. No append is sent once they are reached, so
+            /// at most one append exceeds them. Default 16 MiB: a round trip of 10 ms at 10 Gbit/s,
+            /// and far less than 256 appends of full size would keep in memory for a follower that
+            /// hangs.
             inflight_bytes_max: u64 = 16 << 20, 1 to 1 << 30, off 1 << 30;
             InflightBytes: "The same for bytes.",
 
@@ -55,11 +55,11 @@ macro_rules! with_limits {
             forwards_max: u32 = 1_024, 1 to 1 << 20, off 1;
             Forwards: "A command was not passed on: too many were, and are not settled.",
 
-            /// Client sessions; the one that was used least recently gives way. Default 4,096.
+            /// Client sessions; the one that was used least recently is evicted. Default 4,096.
             sessions_max: u32 = 4_096, 1 to 1 << 20, off 1 << 20;
             Sessions: "A session gave way to a new one.",
 
-            /// Cached answers of one session before its oldest gives way. Default 128.
+            /// Cached answers of one session before its oldest is evicted. Default 128.
             session_answers_max: u32 = 128, 1 to 1 << 20, off 1 << 20;
             SessionAnswers: "A cached answer gave way to a new one of its session.",
 
@@ -130,7 +130,7 @@ impl fmt::Display for Limit {
     }
 }
 
-/// How often each limit has bound.
+/// How often each limit was hit.
 ///
 /// ```
 /// use squall_raft::limit::{Bound, Limit};
@@ -159,7 +159,7 @@ impl PartialEq for Bound {
 impl Eq for Bound {}
 
 impl Bound {
-    /// Counts that a limit has bound; true if it did not do so already.
+    /// Counts a hit of a limit. Returns true for the first hit since the last release.
     pub fn note(&mut self, limit: Limit) -> bool {
         self.counts[limit as usize] += 1;
         let before = self.binding;
@@ -167,13 +167,13 @@ impl Bound {
         self.binding != before
     }
 
-    /// Notes that a limit no longer binds.
+    /// Notes that a limit is no longer reached.
     #[inline]
     pub const fn release(&mut self, limit: Limit) {
         self.binding &= !(1 << limit as u64);
     }
 
-    /// How often it has bound.
+    /// How often it was hit.
     #[must_use]
     pub const fn count(&self, limit: Limit) -> u64 {
         self.counts[limit as usize]

@@ -505,11 +505,11 @@ messages! {
         },
     }
 
-    /// The follower takes parts of a snapshot before it has answered the ones before them.
+    /// The follower accepts several parts of a snapshot in flight.
     SnapshotRoom {
         /// The last entry that the snapshot covers.
         last: LogId,
-        /// The most bytes that may be in flight. A single part may be longer.
+        /// The maximum number of bytes that may be in flight. A single part may be longer.
         bytes: u64,
     } = "snapshot-room" since term 1 {
         carries: Carried::Nothing,
@@ -577,8 +577,8 @@ messages! {
         hashed(sink): tagged(sink, 14, 0),
     }
 
-    /// As [`Body::RequestVote`], of a candidate whose leader has handed over. The receiver may
-    /// still hear that leader.
+    /// As [`Body::RequestVote`], of the target of a leadership transfer. The receiver may still
+    /// hear that leader.
     RequestHandedVote {
         /// The candidate's last entry.
         last: LogId,

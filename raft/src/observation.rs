@@ -227,7 +227,7 @@ observations! {
         hashed(sink): tagged(sink, 12, 0),
     }
 
-    /// A limit begins to bind: it turns requests away, or holds entries back.
+    /// A limit is reached: it turns requests away, or holds entries back.
     LimitBound {
         /// The limit.
         limit: Limit,
@@ -336,7 +336,7 @@ observations! {
         hashed(sink): tagged(sink, 39, index.0),
     }
 
-    /// The leader has handed over to this node, which campaigns.
+    /// The leader has transferred leadership to this node, which campaigns.
     TookOver {
         /// The term that ends.
         term: Term,
@@ -469,7 +469,8 @@ observations! {
         hashed(sink): tagged_pair(sink, 60, follower.0, acknowledged.0),
     }
 
-    /// The node hears the messages of one start of another node from now on, or of none.
+    /// The node has checked a peer's identity. From now on it accepts the messages of that start of
+    /// the peer, or none.
     Admitted {
         /// The other node.
         member: NodeId,
@@ -519,8 +520,8 @@ observations! {
         hashed(sink): tagged_pair(sink, 53, last.0, had.0),
     }
 
-    /// The settings name other first members than those with which the folder began. The folder's
-    /// count.
+    /// The settings name other first members than those with which the folder began. The node keeps
+    /// those of the folder.
     FirstMembersKept for Audience::Warned(
         "`Config::membership` differs from the first members of this folder, and is ignored; \
          change members with `squallctl`"

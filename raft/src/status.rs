@@ -1,4 +1,4 @@
-//! How a member is: its role, its log, and the other members as it sees them.
+//! The status of a member: its role, its log, and the other members as it sees them.
 //!
 //! Not here: how a node and a server fill it in (`node/status.rs`, `server/requests/status.rs`),
 //! and its bytes (`server/wire/status.rs`).
@@ -10,8 +10,7 @@ use crate::membership::Configuration;
 use crate::observation::RoleKind;
 use crate::types::{ClusterId, LogId, LogIndex, NodeId, Term};
 
-/// The state of one member at one moment. It is that member's view, and the cluster may be further
-/// on.
+/// The state of one member at one moment. It is that member's view, which may be outdated.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Status {
@@ -40,7 +39,7 @@ pub struct Status {
     /// The last entry that its newest snapshot covers; index 0 without a snapshot. Light snapshots
     /// do not count.
     pub snapshot: LogId,
-    /// The bytes that are done of the snapshots that it takes, sends, receives or restores now;
+    /// The progress in bytes of the snapshots that it takes, sends, receives or restores now;
     /// `None` if there is no such work.
     pub snapshot_bytes_done: Option<u64>,
     /// All members by its log, itself included, in the order of their ids.

@@ -28,7 +28,7 @@ number! {
     LogIndex(u64)
 }
 number! {
-    /// A member of the cluster. All values are valid; none means "nobody".
+    /// A member of the cluster. All values are valid; no value is reserved for "nobody".
     NodeId(u64)
 }
 number! {

@@ -202,8 +202,8 @@ impl<P: Protocol, Q: Clone + Debug + Serialize + DeserializeOwned + 'static, A: 
     }
 
     /// Adds a rule that must come to hold after the faults have ended and the clients have stopped.
-    /// It gets the healthy and linked nodes, each after its id, and all calls. An `Err` says what
-    /// is still wrong.
+    /// It gets the healthy and linked nodes, each with its id, and all calls. An `Err` says what is
+    /// still wrong.
     pub fn eventually(
         mut self,
         name: &str,

@@ -13,8 +13,8 @@ use squall_sim::campaign::panics;
 use squall_sim::seeds::record::{Record, Status};
 use squall_sim::seeds::replay;
 
-/// The events for the other seeds of one record at full effort, unless `SQUALL_RETRY` gives so many
-/// millions.
+/// The events for the other seeds of one record at full effort, unless `SQUALL_RETRY` gives this
+/// many millions.
 const EVENTS: u64 = 50_000;
 
 static TRIES: AtomicU64 = AtomicU64::new(0);

@@ -10,7 +10,7 @@ use super::value::Value;
 /// The kinds of times, for messages.
 pub(super) const EXPECTED: &str = "a number, or a date such as \"2026-01-31T12:00:00.25Z\"";
 
-/// Times that differ only after so many decimal places count as equal, and so as concurrent.
+/// Times that differ only after this many decimal places count as equal, and so as concurrent.
 const PLACES: u32 = 18;
 
 /// The times of a file.

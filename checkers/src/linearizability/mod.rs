@@ -68,8 +68,8 @@ pub enum Verdict<K> {
 pub struct Illegal<K> {
     /// The object.
     pub key: K,
-    /// The operation without a place. If the history of this key ended just before its return, it
-    /// would be linearizable.
+    /// The first operation that no order can explain. If the history of this key ended just before
+    /// its return, it would be linearizable.
     pub operation: u64,
     /// The answered operations of this key up to and including that one, by return time. No shorter
     /// prefix is illegal, if operations that were pending then get the answers that they got later.

@@ -104,8 +104,8 @@ impl<const W: usize> Slots<W> {
     /// Returns the operations that may take effect next in a configuration, one of each
     /// interchangeable kind.
     ///
-    /// If equal operations are pending, the one that returns first can take the place of the other.
-    /// But a free operation must not replace one that must still take effect.
+    /// If equal operations are pending, the one that returns first can replace the other. But a
+    /// free operation must not replace one that must still take effect.
     pub(super) fn candidates(&self, config: &Config<W>) -> Bits<W> {
         let pending = config.todo.or(&config.free);
         let inert = pending.and(&self.inert);

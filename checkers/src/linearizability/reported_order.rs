@@ -2,14 +2,15 @@
 //!
 //! Not here: orders that an algorithm found ([`super::object::Object::is_explained_by`]).
 
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
 use super::keys::Keys;
 use super::object::{Known, OperationOf, Replayed};
 use crate::history::{History, Outcome};
 use crate::model::Model;
 use crate::mutants::mutant;
 use crate::sort;
-use std::borrow::Cow;
-use std::collections::BTreeMap;
 
 /// Verifies an order that the system itself reports. `positions` says for each operation of the
 /// history when it took effect.
@@ -53,6 +54,7 @@ use std::collections::BTreeMap;
 /// assert_eq!(verify_witness(&Kv, &history, &[Some(7), Some(8), Some(8)]), None);
 /// # Ok::<(), squall_checkers::history::HistoryError>(())
 /// ```
+#[doc(alias = "verify_order")]
 pub fn verify_witness<M: Model>(
     model: &M,
     history: &History<M::Input, M::Output>,

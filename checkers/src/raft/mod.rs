@@ -347,7 +347,7 @@ impl RaftChecker {
         self.ledger.record(index, entry, before)
     }
 
-    /// A snapshot takes the place of the whole log. It must cover a log that some node had.
+    /// A snapshot replaces the whole log. It must cover a log that some node had.
     #[cold]
     fn on_replaced(&mut self, slot: usize, index: u64, hash: u64) -> Verdict {
         let mirror = &mut self.mirrors[slot];
@@ -361,8 +361,7 @@ impl RaftChecker {
         if replaced.known { verdict } else { Err(log_matching::from_nowhere(mirror, index, hash)) }
     }
 
-    /// A snapshot takes the place of the damaged part of a log. It must cover a log that some node
-    /// had.
+    /// A snapshot replaces the damaged part of a log. It must cover a log that some node had.
     #[cold]
     fn on_repaired(&mut self, slot: usize, index: u64, hash: u64) -> Verdict {
         let mirror = &mut self.mirrors[slot];

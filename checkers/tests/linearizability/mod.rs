@@ -41,7 +41,7 @@ fn verdict(operations: &[Op]) -> Verdict<bytes::Bytes> {
     check(&Kv, &history, Limits::default())
 }
 
-/// How many of so many random histories are compared: all at night, and a quarter at full effort.
+/// How many of this many random histories are compared: all at night, and a quarter at full effort.
 /// Every mutant is found by fewer than that (`mutants`).
 fn sample(histories: u64) -> u64 {
     if squall_effort::is_nightly() { histories } else { histories / squall_effort::pick(32, 4) }

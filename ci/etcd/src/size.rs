@@ -17,7 +17,7 @@ use crate::{Processes, Result, free_addresses};
 const KEYS_PER_TXN: u64 = 1_000;
 const CALLERS: u64 = 256;
 
-/// So many puts include several snapshots, also of the largest store.
+/// This many puts include several snapshots, also of the largest store.
 const PUTS: u64 = 2_048_000;
 const GETS: u64 = 256_000;
 

@@ -11,7 +11,7 @@ use crate::size::mib_of;
 use crate::speed::VALUE;
 use crate::squall::{self, Map};
 
-/// So many keys take 200 MB in a snapshot.
+/// This many keys take 200 MB in a snapshot.
 const KEYS: u64 = 760_000;
 const CALLERS: u16 = 256;
 

@@ -19,7 +19,7 @@ pub const VALUE: &str = match str::from_utf8(&[b'x'; 256]) {
 pub const KEYS: u64 = 1_000;
 const WATCHERS: u64 = 1_000;
 
-/// The watchers are spread over so many clients, each with a connection of its own.
+/// The watchers are spread over this many clients, each with a connection of its own.
 const WATCHING_CLIENTS: u64 = 4;
 
 /// The systems take turns so often, because a shared machine changes its speed. The median counts.

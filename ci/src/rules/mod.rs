@@ -11,6 +11,8 @@ use crate::tree::{File, Tree};
 
 pub mod sources;
 
+pub mod words;
+
 pub mod determinism;
 
 pub mod directions;
@@ -41,6 +43,8 @@ const FILE_RULES: &[FileRule] = &[
     sources::is_rust,
     sources::opens_with_doc,
     sources::is_short,
+    sources::is_narrow,
+    words::uses_common_terms,
     sources::runs_its_tests,
     sources::seeds_its_property_tests,
     sources::has_no_idle_assertions,

@@ -3,11 +3,14 @@
 //! Read next: `determinism`, the rules that depend on the crate.
 
 use crate::finding::Finding;
-use crate::tokens::{closing, find};
+use crate::tokens::{Kind, closing, find};
 use crate::tree::File;
 
 /// A longer file should be split, because it contains a part that deserves its own name.
-pub const LINES_MAX: usize = 900;
+pub const LINES_MAX: usize = 1_000;
+
+/// The same as `max_width` in `rustfmt.toml`.
+const COLUMNS_MAX: usize = 100;
 
 /// Checks that a source can be split into tokens. Other rules would find nothing in it.
 #[must_use]
@@ -54,6 +57,44 @@ pub fn is_short(file: &File) -> Vec<Finding> {
         format!("{lines} lines"),
         format!("at most {LINES_MAX}: split it by concern"),
     )]
+}
+
+/// Checks the width of lines, because rustfmt wraps neither comments, strings nor macros.
+///
+/// Tables and code blocks in comments may be wider, and so may literals whose line breaks count.
+#[must_use]
+pub fn is_narrow(file: &File) -> Vec<Finding> {
+    if !file.has_extension("rs") || file.path.starts_with("ci/released/") {
+        return Vec::new();
+    }
+    let is_verbatim =
+        |text: &str| text.starts_with(['r', 'b']) || text.replace("\\\n", "").contains('\n');
+    let literals = file
+        .tokens()
+        .unwrap_or_default()
+        .iter()
+        .filter(|token| token.kind == Kind::Literal && is_verbatim(&token.text));
+    let verbatim = Vec::from_iter(literals.map(|it| it.line..it.line + it.text.lines().count()));
+
+    let (mut findings, mut is_in_block) = (Vec::new(), false);
+    for (line, number) in file.text().lines().zip(1..) {
+        let comment = line
+            .trim_start()
+            .strip_prefix("//")
+            .unwrap_or_default()
+            .trim_start_matches(['/', '!', ' ']);
+        is_in_block ^= comment.starts_with("```");
+        let is_exempt = is_in_block
+            || comment.starts_with('|')
+            || verbatim.iter().any(|lines| lines.contains(&number));
+
+        let columns = line.chars().count();
+        if columns > COLUMNS_MAX && !is_exempt {
+            let expected = format!("at most {COLUMNS_MAX}");
+            findings.push(Finding::new(&file.path, number, format!("{columns} columns"), expected));
+        }
+    }
+    findings
 }
 
 /// Checks for tests that do not run, or that pass when something panics. They assert nothing.

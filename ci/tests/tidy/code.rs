@@ -22,10 +22,28 @@ fn a_source_opens_with_what_it_is() {
 }
 
 #[test]
-fn a_source_has_900_lines_at_most() {
-    assert_eq!(lines(sources::is_short, CORE, &"\n".repeat(900)), NONE);
-    assert_eq!(lines(sources::is_short, CORE, &"\n".repeat(901)), [901]);
+fn a_source_has_1000_lines_at_most() {
+    assert_eq!(lines(sources::is_short, CORE, &"\n".repeat(1_000)), NONE);
+    assert_eq!(lines(sources::is_short, CORE, &"\n".repeat(1_001)), [1_001]);
     assert_eq!(lines(sources::is_short, "Cargo.lock", &"\n".repeat(5_000)), NONE);
+}
+
+#[test]
+fn a_line_has_100_columns_at_most() {
+    let long = "x".repeat(98);
+    for bad in [format!("// {long}"), format!("m!(\"{long}\");")] {
+        assert_eq!(lines(sources::is_narrow, CORE, &bad), [1], "{bad}");
+    }
+    for good in [format!("//{long}"), format!("//! | {long} |"), format!("m!(r\"{long}\");")] {
+        assert_eq!(lines(sources::is_narrow, CORE, &good), NONE, "{good}");
+    }
+}
+
+#[test]
+fn comments_use_the_terms_of_the_field() {
+    let rule = squall_ci::rules::words::uses_common_terms;
+    assert_eq!(lines(rule, CORE, "/// Mends it.\n// A write is under way."), [1, 2]);
+    assert_eq!(lines(rule, CORE, "/// We recommend `fn mend ()`."), NONE);
 }
 
 #[test]

@@ -27,7 +27,7 @@ enum Command {
     Add(u32),
     /// Only the second format of values carries `Some(())`.
     Echo(Option<()>),
-    /// Its answer has so many bytes.
+    /// Its answer has this many bytes.
     Long(usize),
 }
 

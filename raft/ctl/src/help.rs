@@ -1,6 +1,6 @@
 //! The demands on the `--help` of both programs, for their tests.
 
-/// The most columns of a line.
+/// The maximum number of columns of a line.
 const WIDTH: usize = 100;
 
 /// Lists the lines that are too long, the commands without an example, and the examples that the

@@ -17,7 +17,7 @@ use tokio::sync::Notify;
 
 use crate::lock;
 
-/// The query whose answer is a [`Standing`]. It is no command, because its answer differs from
+/// The query whose answer is a [`Standing`]. It is not a command, because its answer differs from
 /// member to member.
 pub(crate) const STANDING: &[u8] = b"STANDING1";
 
@@ -27,7 +27,7 @@ const STAMP: &[u8] = b"LOG1";
 const TIMEOUT: Duration = Duration::from_secs(2);
 const PAUSE_NS: u64 = 500_000_000;
 
-/// A leader asks again after so many bytes at the latest, because other programs may fill a disk.
+/// A leader asks again after this many bytes at the latest, because other programs may fill a disk.
 const UNASKED_BYTES_MAX: u64 = 1 << 20;
 
 #[derive(Serialize, Deserialize)]
@@ -70,7 +70,7 @@ struct Account {
 }
 
 impl Account {
-    /// The value up to which so many other voters have room. Silence alone refuses nothing.
+    /// The value up to which this many other voters have room. Silence alone refuses nothing.
     fn ceiling(&self, count: usize) -> u64 {
         let told = || self.voters.iter().filter_map(|voter| self.ceilings.get(voter).copied());
         let shared =

@@ -63,8 +63,8 @@ impl<B: AsRef<[u8]>> Command<B> {
 }
 
 impl<'a> Command<&'a [u8]> {
-    /// Reads an entry's payload; `None` if it is no command. The user's bytes are borrowed, because
-    /// sharing them would cost two atomic operations per entry.
+    /// Reads an entry's payload; `None` if it is not a command. The user's bytes are borrowed,
+    /// because sharing them would cost two atomic operations per entry.
     #[must_use]
     pub fn decode(bytes: &'a [u8]) -> Option<Self> {
         match bytes.split_first()? {

@@ -129,7 +129,7 @@ enum Borrowed<'a> {
 }
 
 impl Operation {
-    /// Encodes it: a tag, then each part after its length.
+    /// Encodes it: a tag, then each part with a length prefix.
     #[must_use]
     pub fn encode(&self) -> Bytes {
         match self {
@@ -232,9 +232,9 @@ fn put_part(part: &[u8], out: &mut Vec<u8>) {
 }
 
 fn take_part<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
-    let (len, behind) = rest.split_first_chunk::<4>()?;
-    let (part, behind) = behind.split_at_checked(u32::from_le_bytes(*len) as usize)?;
-    *rest = behind;
+    let (len, following) = rest.split_first_chunk::<4>()?;
+    let (part, following) = following.split_at_checked(u32::from_le_bytes(*len) as usize)?;
+    *rest = following;
     Some(part)
 }
 
@@ -343,7 +343,7 @@ impl Kv {
         })
     }
 
-    /// The same store with one key in each part of a snapshot. It refuses the second part in so
+    /// The same store with one key in each part of a snapshot. It refuses the second part in this
     /// many of a million states. If that is all of them, it has no snapshots.
     #[must_use]
     pub fn refusing_snapshots(self, ppm: u64) -> Self {

@@ -36,8 +36,8 @@ use crate::types::{ClusterId, Incarnation, LogId, LogIndex, SessionId, Term};
 /// All replicas apply the same commands in the same order and must come to the same
 /// state: no clock, randomness or unordered map inside.
 pub trait StateMachine: Clone {
-    /// Applies a command and answers it. Bytes that are no command must be answered too, because
-    /// they are in the log and every replica applies them.
+    /// Applies a command and answers it. Bytes that are not a valid command must be answered too,
+    /// because they are in the log and every replica applies them.
     fn apply(&mut self, command: &[u8]) -> Bytes;
 
     /// Like [`Self::apply`], for a state machine that needs the place of the command in the log.
@@ -59,7 +59,8 @@ pub trait StateMachine: Clone {
     /// Answers a question without changing anything.
     fn query(&self, query: &[u8]) -> Bytes;
 
-    /// A digest of the whole state, kept up incrementally: it is asked for after every entry.
+    /// A digest of the whole state, maintained incrementally, because the node asks for it after
+    /// every entry.
     fn digest(&self) -> u64;
 
     /// Returns whether every command takes far less than a millisecond. A server then applies
@@ -118,7 +119,7 @@ pub trait StateMachine: Clone {
     /// Makes the state durable, together with a note, on a disk of the state machine's own.
     /// Whatever was applied later must be gone after a crash. From then on, [`Self::persisted`]
     /// returns the note, also on another state machine that is opened in the same place. A
-    /// [fresh](Self::fresh) state machine takes the place of the former one.
+    /// [fresh](Self::fresh) state machine replaces the former one.
     ///
     /// The default does nothing: the node then restores the state from a snapshot or from the log.
     fn persist(&mut self, note: &dyn Fn() -> Vec<u8>) {
@@ -131,9 +132,9 @@ pub trait StateMachine: Clone {
         None
     }
 
-    /// Returns whether the [persisted](Self::persist) state may take the place of a snapshot. A
-    /// scheduled snapshot then copies nothing. The node [saves](Self::save) the state only if a
-    /// follower needs it or an operator asks. The default is false.
+    /// Returns whether the [persisted](Self::persist) state may replace a snapshot. A scheduled
+    /// snapshot then copies nothing. The node [saves](Self::save) the state only if a follower
+    /// needs it or an operator asks. The default is false.
     ///
     /// The database is then this member's only copy of the purged entries. If it is lost, the
     /// member needs a leader's snapshot.
@@ -273,7 +274,7 @@ pub struct Applier<S> {
     machine: S,
     /// The incarnation in which this member became a witness. Commands have no effect then.
     witness: Option<Incarnation>,
-    /// The last entry that is no command of this or an earlier release.
+    /// The last entry that is not a command of this or an earlier release.
     unknown: Option<LogIndex>,
     /// The active mutant and the node's clock.
     #[cfg(feature = "mutants")]
@@ -322,7 +323,7 @@ impl<S: StateMachine> Applier<S> {
         &self.machine
     }
 
-    /// The number of times that each limit has bound since the start.
+    /// The number of times that each limit was hit since the start.
     #[must_use]
     pub const fn bound(&self) -> &Bound {
         self.sessions.bound()
@@ -380,8 +381,8 @@ impl<S: StateMachine> Applier<S> {
         self.sessions.time.now_ns()
     }
 
-    /// Checks the sessions' counts and limits, and that each entry held a command. It takes time
-    /// for each answer that the sessions hold.
+    /// Checks the sessions' counts and limits, and that each entry held a command. Its cost grows
+    /// with each answer that the sessions hold.
     ///
     /// # Errors
     /// The first difference, in words.

@@ -17,8 +17,8 @@ use crate::hash_encoding::Sink;
 use crate::limit::{Bound, Limit};
 use crate::types::{LogIndex, SessionId};
 
-/// The most bytes of all answers that are longer than a stand-in. The newest answer stays at any
-/// length.
+/// The maximum number of bytes of all answers that are longer than a stand-in. The newest answer
+/// stays at any length.
 const LONG_BYTES_MAX: usize = 32 << 20;
 
 /// The beginning of a stand-in. A typed client reads it as an answer that is missing, should an
@@ -292,7 +292,7 @@ impl Sessions {
         Some(())
     }
 
-    /// The number of times that each limit has bound since the start. It is not part of the
+    /// The number of times that each limit was hit since the start. It is not part of the
     /// replicated state.
     #[must_use]
     pub const fn bound(&self) -> &Bound {
@@ -311,7 +311,7 @@ impl Sessions {
         self.digest
     }
 
-    /// Checks the limits, and compares the digest with what it covers. It takes time for each
+    /// Checks the limits, and compares the digest with what it covers. Its cost grows with each
     /// answer.
     pub(super) fn audit(&self) -> Result<(), String> {
         let answers = self.open.values().map(|session| session.answers.len()).max().unwrap_or(0);

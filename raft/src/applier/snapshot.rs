@@ -1,5 +1,5 @@
 //! The applier's state as the parts of a snapshot: the sessions first, then the state machine, then
-//! the digest of both. A witness has no state, so its snapshot has a mark in the place of both.
+//! the digest of both. A witness has no state, so its snapshot has a mark in place of both.
 //!
 //! Not here: the file that holds the parts (`store::snapshot`).
 
@@ -31,7 +31,7 @@ pub fn is_last(part: &[u8]) -> bool {
     part.first() == Some(&DIGEST)
 }
 
-/// Returns whether a part takes the place of a state that its member does not keep.
+/// Returns whether a part replaces a state that its member does not keep.
 #[must_use]
 #[doc(hidden)]
 pub fn is_of_witness(part: &[u8]) -> bool {

@@ -23,7 +23,7 @@ macro_rules! ensure {
 pub(crate) use ensure;
 
 impl Core {
-    /// Returns the first broken invariant in words. It takes time for each entry.
+    /// Returns the first broken invariant in words. Its cost grows with each entry.
     pub(crate) fn audit(&self) -> Result<(), String> {
         self.log.audit()?;
         ensure!(

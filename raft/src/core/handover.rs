@@ -30,7 +30,7 @@ use crate::observation::Observation;
 use crate::process::RequestId;
 use crate::types::{IoId, LocalTime, LogIndex, NodeId};
 
-/// A leadership that is being handed over.
+/// A leadership transfer in progress.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Handover {
     /// The request.
@@ -56,7 +56,8 @@ pub(super) struct Attempt {
     paused_at: Option<LocalTime>,
 }
 
-/// The reason why a leader keeps its leadership.
+/// The reason why a leadership transfer has failed.
+#[doc(alias = "LeadershipTransferError")]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum HandoverError {
@@ -79,7 +80,7 @@ pub enum HandoverError {
 }
 
 impl Core {
-    /// Begins to hand over, to the first member that is ready if none is named.
+    /// Begins a leadership transfer, to the first member that is ready if none is named.
     #[cold]
     pub(super) fn on_transfer_leadership(
         &mut self,

@@ -5,6 +5,8 @@
 
 use bytes::Bytes;
 
+use super::SnapshotInput;
+use super::handover::HandoverError;
 use crate::entry::{Entry, HardState, Persist, StoredEntry};
 use crate::log_view::LogView;
 use crate::membership::{Change, ChangeError};
@@ -12,9 +14,6 @@ use crate::message::{Envelope, Message, SnapshotPart};
 use crate::observation::Observation;
 use crate::process::RequestId;
 use crate::types::{IoId, LogId, LogIndex, NodeId};
-
-use super::SnapshotInput;
-use super::handover::HandoverError;
 
 /// An event that the core reacts to.
 #[derive(Clone, Debug)]
@@ -216,7 +215,7 @@ pub enum Effect {
         /// The reason.
         why: RequestError,
     },
-    /// The members stay as they are.
+    /// The membership change was refused.
     ChangeRefused {
         /// The request.
         ticket: RequestId,
@@ -230,14 +229,14 @@ pub enum Effect {
         /// The reason.
         why: HandoverError,
     },
-    /// The member that was chosen campaigns, and this node leads no more.
+    /// The member that was chosen campaigns, and this node no longer leads.
     HandedOver {
         /// The request.
         ticket: RequestId,
         /// The member.
         to: NodeId,
     },
-    /// The outcome of a request will not become known here, because this node leads no more.
+    /// The outcome of a request will not become known here, because this node no longer leads.
     Abandoned {
         /// The request.
         ticket: RequestId,

@@ -13,7 +13,7 @@
 //! Each step waits until the one before is committed, and the first one until the leader has
 //! committed an entry of its own term. A step also waits for the voters that it needs, if they are
 //! silent or store nothing (`disk_probe`). A leader that finds a joint configuration leaves it,
-//! whoever began the change. A leader that is no voter any more finishes the change and [transfers
+//! whoever began the change. A leader that is no longer a voter finishes the change and [transfers
 //! leadership](super::handover).
 //!
 //! A removed member gets the log up to the entry that removes it, unless it is silent. It campaigns

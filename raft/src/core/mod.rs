@@ -67,6 +67,8 @@ use self::losses::Losses;
 use self::membership::Members;
 use self::random::Random;
 use self::readiness::{QUESTION, Readiness};
+/// The released name of [`repair`].
+pub use self::repair as mending;
 use self::repair::Repairs;
 use self::role::{Follower, Role};
 pub use self::snapshots::SnapshotInput;

@@ -78,9 +78,9 @@ impl Core {
         let limits = self.config.limits;
         let mut bytes: u64 = entries.iter().map(|entry| entry.payload.len_bytes()).sum();
         let mut run = entries.to_vec();
-        let behind =
+        let following =
             entries.last().map_or(u64::MAX, |entry| entry.id.index.0 + 2)..=self.log.last().index.0;
-        for index in behind.map(LogIndex) {
+        for index in following.map(LogIndex) {
             let View::Ready(payload) = self.log.payload(index) else { break };
             if bytes + payload.len_bytes() <= limits.append_bytes_max
                 && run.len() < limits.append_entries_max as usize

@@ -73,7 +73,7 @@ pub struct Gap {
 }
 
 impl Gap {
-    /// One of this many rejections is sent. A heartbeat also reveals the gap, but later.
+    /// One in this many rejections is sent. A heartbeat also reveals the gap, but later.
     pub const ANSWERED_EVERY: u32 = 16;
 
     /// Notes that entries before an append are missing. True if the leader must be told.
@@ -143,8 +143,7 @@ pub struct Leader {
     pub uncommitted_bytes: u64,
     /// The time for which nobody else can lead.
     pub lease: Lease,
-    /// Set while the leadership is being handed over. Commands must wait once the successor is
-    /// ready.
+    /// Set while leadership is being transferred. Commands must wait once the successor is ready.
     pub handover: Option<Handover>,
     /// The membership change that is in flight.
     pub plan: Option<Plan>,

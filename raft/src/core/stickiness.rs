@@ -64,7 +64,7 @@ impl Core {
         }
     }
 
-    /// Refuses a candidate that is no member, and whose log is too old for this node's vote.
+    /// Refuses a candidate that is not a member, and whose log is too old for this node's vote.
     /// Without pre-votes, a removed node could otherwise raise the term faster than the members
     /// elect a leader.
     ///
@@ -84,7 +84,7 @@ impl Core {
             .then_some(Refusal::UnknownSender)
     }
 
-    /// Returns whether this node leads, and the other one is no member any more.
+    /// Returns whether this node leads, and the other one is no longer a member.
     pub(super) fn has_removed(&self, node: NodeId) -> bool {
         matches!(self.role, Role::Leader(_)) && !self.membership().contains(node)
     }

@@ -33,7 +33,7 @@ pub(super) struct Witness {
     ordered: Option<(NodeId, LocalTime)>,
 }
 
-/// A witness leads for so many of the longest election timeouts.
+/// A witness leads for this many of the longest election timeouts.
 const TIMEOUTS: u64 = 4;
 
 #[doc(hidden)]

@@ -18,7 +18,8 @@ use crate::types::{BootNumber, LogId, LogIndex};
 /// The starts that a folder remembers.
 pub(crate) const STARTS_KEPT: usize = 16;
 
-/// A member's account of itself.
+/// The handshake by which a member proves its identity: its folder, its starts and its cluster.
+#[doc(alias = "Handshake")]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Greeting {
     pub(crate) purpose: Purpose,

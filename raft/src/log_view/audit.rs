@@ -7,7 +7,7 @@ use crate::entry::Payload;
 
 #[doc(hidden)]
 impl LogView {
-    /// Compares the sums with the entries. It takes time for each entry.
+    /// Compares the sums with the entries. Its cost grows with each entry.
     ///
     /// # Errors
     /// The first difference, in words.

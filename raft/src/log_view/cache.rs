@@ -40,7 +40,7 @@ impl Cache {
 
     /// The cache after the log was purged up to `head`. `lengths` has one value for each remaining
     /// entry: the length of its payload in memory.
-    pub(super) fn behind(&self, head: LogIndex, lengths: impl Iterator<Item = u64>) -> Self {
+    pub(super) fn after(&self, head: LogIndex, lengths: impl Iterator<Item = u64>) -> Self {
         let before_window = self.before_window.max(head.0);
         let mut fetched = self.fetched.clone();
         fetched.retain_mut(|(first, end)| {
@@ -251,7 +251,7 @@ mod tests {
     }
 
     /// `StalePayloads`, a bug of other engines: an entry that was replaced while it was read came
-    /// back in the place of its successor.
+    /// back in place of its successor.
     #[test]
     fn what_was_truncated_is_not_served() {
         let mut log = log(&[1; 6]);
@@ -306,10 +306,10 @@ mod tests {
             assert_eq!(
                 runs,
                 [5, 6, 2, 3].into_iter().filter(|index| *index > head).collect::<Vec<_>>(),
-                "behind {head}"
+                "after {head}"
             );
             log.evict(log.last().index, 0);
-            assert_eq!((log.cached_bytes(), log.audit()), (0, Ok(())), "behind {head}");
+            assert_eq!((log.cached_bytes(), log.audit()), (0, Ok(())), "after {head}");
         }
     }
 

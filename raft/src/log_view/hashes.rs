@@ -38,7 +38,7 @@ impl LogView {
     ///
     /// The hashes after the entry are wrong until then. If one of them was corrected since, those
     /// before it are wrong instead. The correction ends at a neighbour that is still lost, whose
-    /// own correction includes it. So many entries cost one pass.
+    /// own correction includes it. This many entries cost one pass.
     pub(super) fn correct_hashes(&mut self, id: LogId, payload: &Payload) {
         let before = self.hash_at(id.index.prev()).unwrap_or_default();
         let wrong =

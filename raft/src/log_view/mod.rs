@@ -214,6 +214,7 @@ impl LogView {
 
     /// Notes that the disk has the payloads of some entries again. Returns those that were lost
     /// here.
+    #[doc(alias = "repair")]
     pub fn mend(&mut self, entries: &[StoredEntry]) -> Vec<LogId> {
         let mut repaired = Vec::new();
         for StoredEntry { id, payload } in entries {
@@ -363,10 +364,10 @@ impl LogView {
             rest.last = LogId { term: slot.term, index: rest.last.index.next() };
             rest.slots.push(slot.clone());
         }
-        rest.payloads = self.payloads.behind(gone);
+        rest.payloads = self.payloads.after(gone);
         rest.lost_members.clone_from(&self.lost_members);
         rest.lost = self.lost.iter().copied().filter(|lost| *lost > through.index).collect();
-        rest.cache = self.cache.behind(
+        rest.cache = self.cache.after(
             through.index,
             rest.payloads.iter().map(|payload| payload.map_or(0, Payload::len_bytes)),
         );

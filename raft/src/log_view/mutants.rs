@@ -7,13 +7,13 @@ impl LogView {
     /// `TruncationNotLogged`: replaces one entry. The entries after it stay, whatever their terms
     /// are.
     pub(crate) fn overwrite(&mut self, entry: Entry) {
-        let behind = self.position(entry.id.index).map_or(0, |position| position + 1);
+        let following = self.position(entry.id.index).map_or(0, |position| position + 1);
         let stay: Vec<_> = self
             .slots
             .iter()
             .cloned()
             .zip(self.payloads.iter().map(Option::<&Payload>::cloned))
-            .skip(behind)
+            .skip(following)
             .collect();
         self.truncate(entry.id.index.prev());
         self.take(entry);

@@ -19,7 +19,7 @@ enum Place {
     Own(Payload),
     /// The last entry of a batch.
     Last(Entries),
-    /// An entry that lies so many places before the last one of its batch.
+    /// An entry that lies this many places before the last one of its batch.
     Before(usize),
 }
 
@@ -98,7 +98,7 @@ impl Payloads {
     }
 
     /// The places from a position on.
-    pub fn behind(&self, gone: usize) -> Self {
+    pub fn after(&self, gone: usize) -> Self {
         let mut rest = Self::default();
         for place in self.0.iter().skip(gone) {
             if matches!(place, Place::Absent) {
@@ -169,7 +169,7 @@ mod tests {
                         plain.truncate(plain.len() - at);
                         payloads.truncate(plain.len());
                     }
-                    _ => (payloads, plain) = (payloads.behind(at), plain.split_off(at)),
+                    _ => (payloads, plain) = (payloads.after(at), plain.split_off(at)),
                 }
                 prop_assert!(payloads.iter().eq(plain.iter().map(Option::as_ref)));
             }

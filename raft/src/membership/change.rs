@@ -10,7 +10,7 @@ use crate::types::{Incarnation, NodeId};
 /// Upper bound of an address: a name has at most 253 bytes, and a port 5 digits.
 pub(crate) const ADDRESS_BYTES_MAX: usize = 260;
 
-/// A membership change. Those that it does not name stay what they are.
+/// A membership change. Members that it does not name keep their roles.
 ///
 /// ```
 /// use squall_raft::membership::{Change, Configuration};
@@ -23,6 +23,7 @@ pub(crate) const ADDRESS_BYTES_MAX: usize = 260;
 /// assert_eq!(replaced.voters(), [1, 3, 4].map(NodeId));
 /// assert_eq!(replaced.address(NodeId(4)), Some("10.0.0.4:7000"));
 /// ```
+#[doc(alias("ConfChange", "MembershipChange"))]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Change {
@@ -32,7 +33,7 @@ pub struct Change {
     pub witnesses: Vec<NodeId>,
     /// Members that only get the log from now on.
     pub learners: Vec<NodeId>,
-    /// Nodes that are no members any more.
+    /// Nodes that are no longer members.
     pub gone: Vec<NodeId>,
     /// Members that have lost their disk, and begin a new incarnation.
     pub renewed: Vec<NodeId>,
@@ -44,7 +45,7 @@ pub struct Change {
     pub(crate) has_only_roles: bool,
 }
 
-/// The reason why the members stay as they are.
+/// The reason why a membership change was refused.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum ChangeError {
@@ -54,10 +55,10 @@ pub enum ChangeError {
     /// The change names a node twice.
     #[error("found node {0} twice in the change, expected each node once")]
     Twice(NodeId),
-    /// A node that must go is no member.
+    /// The node to remove is not a member.
     #[error("found no member {0} to remove")]
     NoMember(NodeId),
-    /// A node that gets an address or a new incarnation is no member.
+    /// A node that gets an address or a new incarnation is not a member.
     #[error("found no member {0}, expected one that the change describes")]
     Unknown(NodeId),
     /// A witness would become another kind of member, or the other way round.
@@ -72,7 +73,7 @@ pub enum ChangeError {
          each majority"
     )]
     Witnesses,
-    /// The leader cannot have lost its disk.
+    /// The change renews the leader, which evidently still has its disk.
     #[error("found node {0} as the leader, expected a member that has lost its disk")]
     Leads(NodeId),
     /// The text is no address. Or a node joins without one, and the settings of the leader's server
@@ -88,12 +89,13 @@ pub enum ChangeError {
     /// The caller has seen other members.
     #[error("found other members than the change expects")]
     OtherMembers,
-    /// Another change is in flight, or the leader is new or hands over. Try again later.
+    /// Another change is in flight, or the leader is new or is transferring leadership. Try again
+    /// later.
+    #[doc(alias = "InFlight")]
     #[error("found another change under way, or a new leader, expected the end of it")]
     UnderWay,
-    /// A later change took the place of this one while it waited for new or silent voters. Its
-    /// earlier steps stay in force. New and renewed voters that had not caught up stay members
-    /// without a vote.
+    /// A later change replaced this one while it waited for new or silent voters. Its earlier steps
+    /// stay in force. New and renewed voters that had not caught up stay members without a vote.
     #[error("a later change has taken the place of this one")]
     Replaced,
     /// So many voters are silent, or store no entries, that the others would be no quorum.
@@ -145,7 +147,8 @@ impl Change {
     ///
     /// Its old folder is refused from then on, and halts if it still runs. Start it with an empty
     /// folder, and with its [incarnation](Configuration::incarnation) in
-    /// [`Config::me`](crate::config::Config::me). So it never acts as what it was before.
+    /// [`Config::me`](crate::config::Config::me). Its earlier votes and acknowledgements then count
+    /// for nothing.
     #[must_use]
     pub fn renewed(mut self, node: NodeId) -> Self {
         self.renewed.push(node);

@@ -180,7 +180,7 @@ impl Configuration {
     }
 
     /// The incarnation of a member. It is 0 for those that the cluster started with, and for nodes
-    /// that are no members.
+    /// that are not members.
     #[must_use]
     pub fn incarnation(&self, node: NodeId) -> Incarnation {
         self.detail(node).map_or_else(Incarnation::default, |detail| detail.incarnation)

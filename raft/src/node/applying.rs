@@ -5,7 +5,7 @@
 //!
 //! ```text
 //!  commit ----> commands_waiting() ----> take_job() ----> Job::run() ----> finish() ----> answers, observations
-//!                                          |   the node goes on without     ^
+//!                                          |   the node continues without   ^
 //!                                          +---- its state machine ---------+
 //! ```
 //!

@@ -44,7 +44,7 @@ impl<S: StateMachine> Node<S> {
     }
 
     /// Checks, between any two inputs, that the node's counts are right, that it keeps to its
-    /// limits, and that it has left no work undone. It takes time for each entry and each answer
+    /// limits, and that it has left no work undone. Its cost grows with each entry and each answer
     /// that the node holds.
     ///
     /// # Errors

@@ -13,8 +13,8 @@ use crate::applier::StateMachine;
 use crate::scale::Scale;
 use crate::types::{LocalTime, LogId};
 
-/// A backup that reads nothing for so long is taken for dead. It is several times the default time
-/// limit of a client.
+/// A backup that reads nothing for this long is taken for dead. It is several times the default
+/// time limit of a client.
 const IDLE_NS: u64 = 60_000_000_000;
 
 /// A snapshot stays for this fraction of the idle time after its last backup, because the last

@@ -54,8 +54,7 @@ enum Next<S> {
 }
 
 /// Returns whether a node can start from a snapshot. Its last entry is in the log, or the log ends
-/// before it. Then the snapshot takes the place of the whole log, because all that it covers is
-/// committed.
+/// before it. Then the snapshot replaces the whole log, because all that it covers is committed.
 pub(super) fn fits(log: &LogView, last: LogId) -> bool {
     log.holds(last) || last.index > log.last().index
 }
@@ -141,7 +140,7 @@ impl<S: StateMachine> Node<S> {
     ) {
         let persisted = persisted::restore(&self.config, &recovered.log);
         if self.config.machine.failure().is_some() {
-            // A fresh database would take the place of one that may be whole.
+            // A fresh database would replace one that may be whole.
             return self.halt(HaltReason::Machine, None, out);
         }
         if let Some(restored) = persisted
@@ -237,7 +236,7 @@ impl<S: StateMachine> Node<S> {
         let (restored, applier) = restored.unzip();
         let lost = published.filter(|_| is_lost);
         let (last, hash) = match restored.as_ref().or(lost.as_deref()) {
-            // The snapshot is about to take the place of the whole log.
+            // The snapshot is about to replace the whole log.
             Some(header) if !log.holds(header.last) => (header.last, header.hash),
             Some(header) => {
                 log.know_hash(header.last.index, header.hash);

@@ -39,6 +39,7 @@ pub enum Work {
 
 impl<S: StateMachine> Node<S> {
     /// The snapshots that the node takes, receives, restores or sends at this moment.
+    #[doc(alias = "snapshots_in_flight")]
     #[must_use]
     pub fn snapshots_under_way(&self) -> Vec<UnderWay> {
         match &self.phase {

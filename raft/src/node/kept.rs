@@ -53,7 +53,7 @@ impl Kept {
         self.files.iter().rev().copied().filter(|(last, _)| !self.damaged.contains(last))
     }
 
-    /// Adds a snapshot, in the place of one of the same state.
+    /// Adds a snapshot, in place of one of the same state.
     pub fn add(&mut self, last: LogId, bytes: u64) {
         self.damaged.retain(|damaged| *damaged > last);
         self.forget(last);

@@ -1,4 +1,4 @@
-//! Light snapshots: the state that a database has persisted takes the place of a snapshot's file.
+//! Light snapshots: the state that a database has persisted replaces a snapshot's file.
 //!
 //! ```text
 //!  a snapshot is due ---> persist ---> the log's head is purged
@@ -25,7 +25,7 @@ use crate::scale::Scale;
 use crate::store::snapshot::SnapshotHeader;
 use crate::types::{LocalTime, LogId, LogIndex, NodeId};
 
-/// The entries that trail a light snapshot have at most the bytes of so many periods between two
+/// The entries that trail a light snapshot have at most the bytes of this many periods between two
 /// snapshots. A start reads them all.
 const TRAILING_PERIODS: u64 = 4;
 

@@ -14,7 +14,7 @@ use crate::core::{self, Core, Proposal};
 use crate::process::{Effects, RequestId};
 use crate::types::{LocalTime, LogIndex, NodeId, Term};
 
-/// A leader writes so many entries within the life of an unused session.
+/// A leader writes this many entries within the life of an unused session.
 const PARTS: u64 = 8;
 
 /// The request of an entry that no client asked for.

@@ -107,8 +107,8 @@ pub struct Node<S: StateMachine> {
     pace: Pace,
     /// See [`Self::snapshot_in_proportion`].
     is_proportional: bool,
-    /// The most bytes of the entries that trail a snapshot's file. A driver sets it if it guards
-    /// the volume.
+    /// The maximum number of bytes of the entries that trail a snapshot's file. A driver sets it if
+    /// it guards the volume.
     pub(crate) trailing_bytes: Option<u64>,
     /// True if equal states may have different digests, so that the driver compares the states.
     pub(crate) ignores_digests: bool,
@@ -159,7 +159,7 @@ struct Running<S> {
     damaged_through: LogIndex,
     written: Written,
     digests: Digests,
-    /// The number of times that each limit of this module has bound.
+    /// The number of times that each limit of this module was hit.
     bound: Bound,
     forwards_max: usize,
 }
@@ -265,7 +265,7 @@ impl<S: StateMachine> Node<S> {
         self.running().map_or(LogIndex(0), |running| running.seat.applied())
     }
 
-    /// The number of times that each limit has bound since the start of this boot.
+    /// The number of times that each limit was hit since the start of this boot.
     #[must_use]
     pub fn bound(&self) -> Bound {
         self.running()

@@ -27,7 +27,7 @@ pub(super) struct Begun<S> {
     pub header: SnapshotHeader,
     /// True if the persisted state counts as a [light snapshot](super::light).
     pub is_light: bool,
-    /// True if a [stream](super::stream) takes the place of a file.
+    /// True if a [stream](super::stream) replaces a file.
     pub is_streamed: bool,
     /// The source of a file; `None` if none is needed, or the state machine has no snapshots.
     pub saving: Option<Saving<S>>,

@@ -65,8 +65,9 @@ pub enum Request {
     /// purge its log.
     Snapshot,
     /// An operator's request to transfer leadership, for example before a machine is stopped. The
-    /// successor catches up first. Then clients hear [`Refused::Busy`], at most for the longest
+    /// successor catches up first. Then clients get [`Refused::Busy`], at most for the longest
     /// election timeout.
+    #[doc(alias = "TransferLeadership")]
     HandOver {
         /// The member that shall lead; the first one that has caught up if there is none.
         to: Option<NodeId>,
@@ -75,9 +76,9 @@ pub enum Request {
     },
     /// An operator's request to change the members. Only the leader can do it.
     Change(Change),
-    /// Tell the members as this node's log names them now, committed or not.
+    /// Return the members as this node's log names them now, committed or not.
     Members,
-    /// Tell how this node is. A server answers even if its node has halted.
+    /// Return this node's status. A server answers even if its node has halted.
     Status,
     /// An operator's request for the next bytes of a snapshot's file, for a backup. Only a server
     /// answers it.
@@ -87,7 +88,7 @@ pub enum Request {
         /// The offset in its file.
         offset: u64,
     },
-    /// Tell the last entry that this node has applied, as a [`Reply::Answered`] without output. A
+    /// Return the last entry that this node has applied, as a [`Reply::Answered`] without output. A
     /// server first waits a quarter of a second at most for an entry.
     WaitApplied {
         /// The index of that entry.
@@ -140,7 +141,7 @@ pub enum Reply {
         /// The last entry that it covers.
         index: LogIndex,
     },
-    /// The node leads no more. This member campaigns, and the others know that it may.
+    /// The node no longer leads. This member campaigns, and the others know that it may.
     HandedOver {
         /// The member.
         to: NodeId,
@@ -152,7 +153,7 @@ pub enum Reply {
         /// The index of their entry.
         index: LogIndex,
     },
-    /// The members stay as they are.
+    /// The membership change was refused.
     NotChanged(ChangeError),
     /// The members by this node's log.
     Members {
@@ -161,7 +162,7 @@ pub enum Reply {
         /// The members.
         members: Configuration,
     },
-    /// How the node is.
+    /// The node's status.
     Status(Box<Status>),
     /// Bytes of a snapshot's file; none after its end.
     SnapshotBytes(Bytes),
@@ -213,8 +214,7 @@ pub enum Refused {
          remove` for one that is lost for ever"
     )]
     Unreadable,
-    /// The state machine has no room for the command. Clients of older releases hear
-    /// [`Self::Busy`].
+    /// The state machine has no room for the command. Clients of older releases get [`Self::Busy`].
     #[error("the disks of the members have no room for it; `squallctl status` names them")]
     NoRoom,
 }

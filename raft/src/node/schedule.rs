@@ -32,7 +32,7 @@ const NEVER: LogIndex = LogIndex(u64::MAX);
 
 impl Schedule {
     /// The schedule of the settings, after a snapshot up to `latest`.
-    pub fn behind<S>(config: &NodeConfig<S>, latest: LogIndex) -> Self {
+    pub fn after<S>(config: &NodeConfig<S>, latest: LogIndex) -> Self {
         let bytes_max =
             Some(config.raft.snapshots.bytes).filter(|bytes| *bytes > 0).unwrap_or(u64::MAX);
         Self {

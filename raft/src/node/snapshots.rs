@@ -48,7 +48,8 @@ use crate::store::snapshot::{SnapshotHeader, file_name, parse_name, part_name, p
 use crate::store::wal::Wal;
 use crate::types::{LocalTime, LogId, LogIndex, NodeId};
 
-/// One of so many parts from a leader is synced, with all before it. A restart forgets the others.
+/// One in this many parts from a leader is synced, with all before it. A restart forgets the
+/// others.
 const PARTS_PER_SYNC: u32 = 8;
 
 const ROOM_PAUSE_NS: u64 = 20_000_000;
@@ -145,7 +146,7 @@ impl<S: StateMachine> Snapshots<S> {
             has_interval && config.machine.save(None).is_some(),
         );
         Self {
-            schedule: Schedule::behind(config, applied),
+            schedule: Schedule::after(config, applied),
             garbage: useless.into_iter().map(|(last, _)| file_name(last)).chain(parts).collect(),
             begun,
             kept: Kept::new(kept),
@@ -219,7 +220,7 @@ impl<S: StateMachine> Snapshots<S> {
                 None => self.streams.counting().is_none(),
                 // It has its final name already, and nobody would remove it.
                 Some(Draft { step: Step::SyncDir, .. }) => false,
-                // A node that applies so many entries needs no leader's snapshot.
+                // A node that applies this many entries needs no leader's snapshot.
                 Some(draft) => matches!(draft.source, Source::Leader(_)) && !self.is_writing(),
             }
     }
@@ -244,7 +245,7 @@ impl<S: StateMachine> Snapshots<S> {
             self.draft.take().filter(|draft| draft.has_file).map(|draft| part_name(draft.last)),
         );
 
-        let before = std::mem::replace(&mut self.schedule, Schedule::behind(config, last.index));
+        let before = std::mem::replace(&mut self.schedule, Schedule::after(config, last.index));
         match &mut self.light {
             Some(light) if saving.is_none() => {
                 light.log_bytes = light.log_bytes.saturating_add(before.log_bytes(last.index));
@@ -615,9 +616,9 @@ impl<S: StateMachine> Snapshots<S> {
         (header, applier): Restored<S>,
     ) -> Option<News<S>> {
         let Source::Leader(arriving) = self.draft.take()?.source else { return None };
-        // A damaged snapshot may be newer, and would be retained in the place of this one.
+        // A damaged snapshot may be newer, and would be retained in place of this one.
         self.garbage.extend(self.kept.take_damaged_after(header.last).into_iter().map(file_name));
-        self.schedule = Schedule::behind(config, header.last.index);
+        self.schedule = Schedule::after(config, header.last.index);
         self.light = self.light.take().map(|_| Light::default());
         self.reserve.want();
         Some(News::Restored(applier, header, arriving.asked))

@@ -9,8 +9,8 @@ use crate::status::{Member, Status};
 use crate::types::LocalTime;
 
 impl<S: StateMachine> Node<S> {
-    /// How the node is. A server adds names, breakers, the addresses of its settings and the reason
-    /// of a halt.
+    /// The node's status. A server adds names, breakers, the addresses of its settings and the
+    /// reason of a halt.
     #[must_use]
     pub fn status(&self, now: LocalTime) -> Status {
         let snapshot_bytes_done =

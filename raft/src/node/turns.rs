@@ -20,13 +20,14 @@ const SHORT: u64 = 64 << 10;
 /// The length of a piece while the log is at rest.
 const LONG: u64 = 1 << 20;
 
-/// The most pieces that are being written while the log is at rest. The next one is made meanwhile.
+/// The maximum number of pieces that are being written while the log is at rest. The next one is
+/// made meanwhile.
 pub(super) const PIECES_MAX: usize = 2;
 
-/// After so many pieces without a batch, the log is at rest.
+/// After this many pieces without a batch, the log is at rest.
 const CALM: u32 = 64;
 
-/// One of so many pieces is synced while the log is at rest, with all before it.
+/// One in this many pieces is synced while the log is at rest, with all before it.
 const PIECES_PER_SYNC: u32 = 32;
 
 /// The next piece.

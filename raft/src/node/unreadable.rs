@@ -96,7 +96,7 @@ impl<S: StateMachine> Node<S> {
     ) {
         let NodePhase::Running(running) = &mut self.phase else { return };
         running.snapshots.kept.note_whole(header.last);
-        running.snapshots.schedule = Schedule::behind(&self.config, header.last.index);
+        running.snapshots.schedule = Schedule::after(&self.config, header.last.index);
         self.install_snapshot(now, Some(applier), &header, None, out);
     }
 }

@@ -35,7 +35,7 @@ pub struct Halted {
     pub node: NodeId,
     /// The kind of failure, in a few fixed words.
     pub reason: &'static str,
-    /// The words of the state machine, if it [cannot continue](crate::StateMachine::failure).
+    /// The state machine's message, if it [cannot continue](crate::StateMachine::failure).
     pub machine: Option<String>,
     /// The store's error with file and offset, if the store caused the halt.
     pub error: Option<StoreError>,

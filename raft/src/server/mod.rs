@@ -165,7 +165,7 @@ pub struct Shutdown {
 
 /// A running server. [`Self::shutdown`] ends it gracefully. Dropping it ends it at once: the node
 /// does nothing more. Another server may then be started on the same folder and address. That start
-/// waits for the disk operation in flight. A command that is being applied proceeds to its end, and
+/// waits for the disk operation in flight. A command that is being applied runs to its end, and
 /// only a shutdown waits for it.
 pub struct Server<S: StateMachine + Send + 'static, E: Env> {
     shared: Arc<SharedNode<S, E>>,
@@ -287,7 +287,7 @@ impl<S: StateMachine + Send + 'static, E: Env> Server<S, E> {
         &self.address
     }
 
-    /// How the server is: its role, its log, and the other members as it sees them.
+    /// The server's status: its role, its log, and the other members as it sees them.
     #[must_use]
     pub fn status(&self) -> Status {
         self.shared.status()
@@ -299,7 +299,7 @@ impl<S: StateMachine + Send + 'static, E: Env> Server<S, E> {
         self.shared.counters.read()
     }
 
-    /// How often each of the engine's limits has bound since the start.
+    /// How often each of the engine's limits was hit since the start.
     #[must_use]
     pub fn bound(&self) -> Bound {
         self.shared.look(Node::bound)

@@ -1,12 +1,13 @@
 //! Fits a client's times to a slow cluster. It learns the election timeout from handshakes, and
 //! measures how long responses take.
 
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use crate::scale::{BASE_NS, MS, Scale};
 
-/// A longest election timeout that suits a latency is so many times as long.
+/// A longest election timeout that suits a latency is this many times as long.
 const LATENCIES_PER_TIMEOUT: u64 = 4;
 
 /// A slower response counts as this slow. It has more likely waited for the end of an outage.

@@ -27,11 +27,11 @@ macro_rules! counters {
 }
 
 counters! {
-    /// Connections to peers on which both sides have said who they are, whoever dialled.
+    /// Connections to peers that have completed their handshake, whoever dialled.
     connections,
     /// Those among them that replaced an earlier one to the same peer.
     reconnects,
-    /// Clients that have said that they are one.
+    /// Client connections that have completed their handshake.
     sessions,
     /// Dials that failed, handshakes included.
     dial_failures,
@@ -49,7 +49,7 @@ counters! {
     /// Connections that ended inside of a frame or a message, as those to a process that was killed
     /// may.
     cut_off,
-    /// Greetings of another cluster, for another node, or of somebody unknown.
+    /// Handshakes from another cluster, for another node, or from an unknown sender.
     strangers_refused,
     /// Messages whose envelope names another sender or receiver than the connection's.
     impostors,
@@ -62,16 +62,16 @@ counters! {
     dropped_full,
     /// Messages that were dropped because the peer's breaker was open.
     dropped_open,
-    /// Messages and answers that no other side would have taken.
+    /// Messages and answers that were dropped because they exceed the size limit.
     dropped_too_long,
-    /// Long answers to commands that were told as unknown, because too many were on their way to
-    /// clients.
+    /// Long answers to commands that were replaced by an unknown outcome, because too many were on
+    /// their way to clients.
     answers_without_room,
     /// Messages that were not sent because the peer runs a release that does not know them.
     dropped_unknown,
     /// Messages of a later release, which were skipped.
     unknown_messages,
-    /// The most messages that have waited for one peer.
+    /// The maximum number of messages that have waited for one peer.
     backlog_messages_max,
     /// Batches of more than one request that were handed to the node.
     batches,

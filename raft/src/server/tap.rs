@@ -32,13 +32,13 @@ pub trait Tap<S: StateMachine>: Send + 'static {
         let _ = (now, effect);
     }
 
-    /// Called before the node hears that an operation of its log store has ended. The effects
+    /// Called before the node learns that an operation of its log store has ended. The effects
     /// follow.
     fn stored(&mut self, now: LocalTime) {
         let _ = now;
     }
 
-    /// Called before the node hears that commands were applied. The effects follow.
+    /// Called before the node learns that commands were applied. The effects follow.
     fn applied(&mut self, now: LocalTime) {
         let _ = now;
     }

@@ -22,8 +22,8 @@ use crate::types::{Incarnation, NodeId};
 
 const WITNESS: u32 = 1 << 31;
 
-/// The most bytes that a configuration takes for each member: its place in three sets, and its
-/// detail.
+/// The maximum number of bytes that a configuration takes for each member: its place in three sets,
+/// and its detail.
 pub(super) const MEMBER_BYTES_MAX: u64 = 3 * 8 + 16 + ADDRESS_BYTES_MAX as u64;
 
 /// Appends a configuration's payload to `out`.

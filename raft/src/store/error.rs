@@ -206,7 +206,7 @@ pub enum Fault {
     /// An intact frame of another history.
     #[error("found a frame that follows {found:08x}, expected one that follows {expected:08x}")]
     Chain {
-        /// Checksum of the frame that it was written behind.
+        /// Checksum of the frame that preceded it when it was written.
         found: u32,
         /// Checksum of the frame that is before it.
         expected: u32,

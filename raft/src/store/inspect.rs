@@ -145,13 +145,13 @@ impl Walk {
             let (fault, written) = match reader.next(bytes) {
                 Step::Complete(frame) => {
                     found(Found::Frame(frame));
-                    bytes = behind(bytes, reader.offset() - offset);
+                    bytes = bytes_after(bytes, reader.offset() - offset);
                     continue;
                 }
                 Step::Damaged(frame) => {
                     reader.skip(&frame);
                     found(Found::Frame(frame));
-                    bytes = behind(bytes, reader.offset() - offset);
+                    bytes = bytes_after(bytes, reader.offset() - offset);
                     continue;
                 }
                 Step::Incomplete { needed } if needed <= self.bytes.saturating_sub(offset) => {
@@ -202,6 +202,6 @@ impl Walk {
     }
 }
 
-fn behind(bytes: &[u8], count: u64) -> &[u8] {
+fn bytes_after(bytes: &[u8], count: u64) -> &[u8] {
     usize::try_from(count).ok().and_then(|count| bytes.get(count..)).unwrap_or_default()
 }

@@ -17,9 +17,9 @@
 //!
 //! Not here: the meaning of the values ([`crate::core`]), the disk that executes the operations.
 //! Read next: [`mod@format`] for the bytes; [`reader`] and [`recovery`] for their check after a
-//! crash; [`wal`] for writing; [`places`] for finding entries again; `mending` for damaged ones;
-//! [`inspect`] and [`repair`] for tools that examine a log; [`revival`] for a new cluster that
-//! begins with one; [`log_store`] for a user's store in the place of the segments.
+//! crash; [`wal`] for writing; [`places`] for finding entries again; `payload_repair` for damaged
+//! ones; [`inspect`] and [`repair`] for tools that examine a log; [`revival`] for a new cluster
+//! that begins with one; [`log_store`] for a user's store in place of the segments.
 
 use self::snapshot::SnapshotHeader;
 use crate::config::{Config, Limits, Log, PIECE_BYTES_MAX};
@@ -109,7 +109,7 @@ pub struct Options {
     /// Upper limit of the payload bytes that a recovery keeps in memory. It keeps those of the
     /// newest entries.
     pub cache_bytes: u64,
-    /// The most bytes that a recovery or a repair reads at once.
+    /// The maximum number of bytes that a recovery or a repair reads at once.
     pub piece_bytes: u64,
     /// The mutant that is active, if any.
     #[cfg(feature = "mutants")]

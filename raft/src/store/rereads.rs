@@ -16,11 +16,11 @@
 use crate::checksum::crc32c;
 use crate::process::{DiskError, DiskReply};
 
-/// So many reads in a row must agree. Two misdirected reads of a small folder often hit the same
+/// This many reads in a row must agree. Two misdirected reads of a small folder often hit the same
 /// wrong place.
 const AGREEING_READS: u32 = 3;
 
-/// Reads that never agree end after so many.
+/// Reads that never agree end after this many.
 const READS_MAX: u32 = 8;
 
 /// The result of a read that did not return the expected data.

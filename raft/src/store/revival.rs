@@ -52,7 +52,7 @@ const READ_BYTES: u64 = 1 << 20;
 /// Payload bytes at which a batch of entries is written.
 const BATCH_BYTES: u64 = 1 << 20;
 
-/// The most entries in a batch.
+/// The maximum number of entries in a batch.
 const BATCH_ENTRIES: usize = 4096;
 
 /// The reason why no cluster can begin with a log.

@@ -10,7 +10,7 @@ use super::format::{FileHeader, SECTOR_BYTES, SegmentId};
 use crate::process::{DiskOp, FileName};
 use crate::types::LogIndex;
 
-/// The most zeros in one write.
+/// The maximum number of zeros in one write.
 const ZEROS_MAX: usize = 1 << 20;
 
 /// The full segments, oldest first. The segment that is being written is not among them.

@@ -22,7 +22,7 @@
 //! ```
 //!
 //! The other records are parts of the applier's state ([`crate::applier::snapshot`]). A file
-//! without the last part is no snapshot.
+//! without the last part is not a snapshot.
 //!
 //! Not here: when a snapshot is taken, sent or read (`crate::node`).
 
@@ -56,7 +56,7 @@ pub struct SnapshotHeader {
     pub members: Configuration,
 }
 
-/// The reason why a file is no snapshot.
+/// The reason why a file is not a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum SnapshotFault {
     /// A record does not match its checksum, or the file ends early.

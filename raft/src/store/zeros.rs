@@ -10,7 +10,7 @@ use bytes::Bytes;
 
 static ZEROS: LazyLock<Vec<u8>> = LazyLock::new(|| vec![0; 4 << 20]);
 
-/// So many zeros without a copy; `None` if they are more than 4 MiB.
+/// This many zeros without a copy; `None` if they are more than 4 MiB.
 #[must_use]
 pub fn shared(len: usize) -> Option<Bytes> {
     ZEROS.get(..len).map(Bytes::from_static)

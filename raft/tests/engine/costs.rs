@@ -78,7 +78,7 @@ impl Cluster {
         }
     }
 
-    /// Proposes a batch in each of so many ticks, and waits for the commits.
+    /// Proposes a batch in each of this many ticks, and waits for the commits.
     fn stream(&mut self, ticks: u64, batch: usize, mut sent: impl FnMut(&Message)) {
         for _ in 0..ticks {
             match batch {

@@ -20,7 +20,7 @@ pub struct Group {
 pub const ALL: fn(&Body) -> bool = |_| true;
 
 impl Group {
-    /// A cluster with so many voters.
+    /// A cluster with this many voters.
     pub fn new(voters: u64) -> Self {
         let members = (1..=voters).map(|id| Member::new(id, voters, Told::default())).collect();
         Self {
@@ -31,7 +31,7 @@ impl Group {
         }
     }
 
-    /// Starts another node, which is no member yet. It knows `voters` voters.
+    /// Starts another node, which is not a member yet. It knows `voters` voters.
     pub fn join(&mut self, voters: u64) {
         self.members.push(Member::new(self.members.len() as u64 + 1, voters, Told::default()));
         self.is_down.push(false);
@@ -85,7 +85,7 @@ impl Group {
         self.deliver();
     }
 
-    /// The leader, after at most so many timers.
+    /// The leader, after at most this many timers.
     pub fn leader(&mut self, ticks: usize) -> Option<usize> {
         for _ in 0..ticks {
             let leads = |at: &usize| {

@@ -1,4 +1,4 @@
-//! Leaders that hand over. Messages and disks are moved by hand.
+//! Leaders that transfer leadership. Messages and disks are moved by hand.
 
 use squall_raft::core::handover::HandoverError;
 use squall_raft::core::role::Role;

@@ -1,7 +1,7 @@
 //! A leader whose follower has lost entries that it had acknowledged, as a drive without power-loss
 //! protection may.
 //!
-//! Not here: entries whose payloads are damaged (`mending.rs`).
+//! Not here: entries whose payloads are damaged (`repair.rs`).
 
 use squall_raft::core::role::Role;
 use squall_raft::message::{Body, Message};

@@ -50,7 +50,7 @@ pub struct Member<S: StateMachine> {
     pub files: Files,
     /// The operations that have not ended.
     pub disk: VecDeque<(OpId, DiskOp)>,
-    /// Lets one of the next operations on a snapshot fail: so many later ones succeed before it.
+    /// Lets one of the next operations on a snapshot fail: this many later ones succeed before it.
     pub fails_at: Option<(u64, DiskError)>,
     /// The number of bytes that all files may have together.
     pub room: usize,

@@ -22,7 +22,7 @@ pub const NO_CHANGES: fn(&Body) -> bool = |body| {
     )
 };
 
-/// Lets at least so many milliseconds pass.
+/// Lets at least this many milliseconds pass.
 pub fn pass_ms(group: &mut Group, ms: u64) {
     let until = group.members[0].boot.now.plus_ns(ms * 1_000_000);
     group.deliver();

@@ -56,7 +56,7 @@ fn sessions_of_parts(member: &Member<Kv>) -> Vec<u32> {
     sessions
 }
 
-/// A follower's request for a snapshot in the place of its first entry.
+/// A follower's request for a snapshot in place of its first entry.
 const LACKS_FIRST: Body = Body::SnapshotAck { last: LogId::new(0, 1), offset: 0, damaged: true };
 
 #[test]

@@ -459,7 +459,7 @@ fn wanted(member: &mut Member<Kv>) -> Vec<u64> {
     member.sent.drain(..).filter_map(offset).collect()
 }
 
-/// A leader may send parts ahead, and each is answered at once. Only so many wait for the disk.
+/// A leader may send parts ahead, and each is answered at once. Only this many wait for the disk.
 #[test]
 fn parts_need_not_wait_for_the_disk() {
     let all = GOLDEN.len() as u64;

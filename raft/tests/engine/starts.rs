@@ -24,7 +24,7 @@ use crate::member::Member;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Fault {
     Error,
-    /// The reads among so many operations fail.
+    /// The reads among this many operations fail.
     ReadErrors(usize),
     NoSpace,
     /// The kernel forgets some of the data.
@@ -35,7 +35,7 @@ enum Fault {
     ReadsOtherFile,
     Kill,
     PowerLoss,
-    /// A power loss leaves garbage in the place of a write.
+    /// A power loss leaves garbage in place of a write.
     TornWrite,
 }
 

@@ -15,8 +15,8 @@ use super::roster::Seat;
 use crate::fault_model::checks::damaged_disk;
 use crate::run::sight::{Sight, position};
 use crate::system::{At, Check};
+use crate::systems::engine::checks::{Changes, Fact};
 use crate::systems::raft::{AnyRaft, role_of};
-use {crate::systems::engine::checks::Changes, crate::systems::engine::checks::Fact};
 
 #[derive(Clone)]
 pub(super) struct Consensus {

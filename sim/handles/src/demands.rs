@@ -28,7 +28,7 @@ const TIMEOUT_NS: u64 = 45_000_000_000;
 /// The size of a snapshot with several of the longest values.
 const SNAPSHOT_BYTES: u64 = 16 << 20;
 
-/// The clients use a kind of operation if it is among so many latest ones. A rare kind may never
+/// The clients use a kind of operation if it is among this many latest ones. A rare kind may never
 /// come again.
 const RECENT_OPERATIONS: usize = 64;
 
@@ -179,7 +179,7 @@ fn absence(cx: &Cx<'_>, machine: u64, leader: u64) -> Option<String> {
 }
 
 /// A kind of operation that the clients use, and of which none is answered since the healing, in at
-/// least so many tries of a write or a read.
+/// least this many tries of a write or a read.
 pub(super) fn unserved(cx: &Cx<'_>, tries_min: [usize; 2]) -> Option<&'static str> {
     let is_late = |at_ns: Option<u64>| at_ns > Some(cx.healing().at_ns);
     let old = cx.clients.history().iter().count().saturating_sub(RECENT_OPERATIONS);
@@ -211,8 +211,7 @@ pub(super) fn unserved(cx: &Cx<'_>, tries_min: [usize; 2]) -> Option<&'static st
     kinds.into_iter().find(|(is_lacking, _)| *is_lacking).map(|(_, kind)| kind)
 }
 
-/// The sets of voters that may still decide in the main cluster, with machines in the place of
-/// members.
+/// The sets of voters that may still decide in the main cluster, with machines in place of members.
 ///
 /// A member without a machine gets a number after all nodes. Other machines are learners, so that a
 /// healthy quorum includes them.

@@ -49,8 +49,7 @@ pub trait Service: Send + Sync {
         false
     }
 
-    /// Opens that state machine as an operator's tool does, if its files take the place of
-    /// snapshots.
+    /// Opens that state machine as an operator's tool does, if its files replace snapshots.
     fn database(&self, volume: Volume) -> Option<AnyMachine> {
         None
     }

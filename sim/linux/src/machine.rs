@@ -54,7 +54,7 @@ pub enum Request {
     Start(u8, Command),
     /// Send SIGTERM or SIGINT to the server.
     Stop,
-    /// Move the wall clock by so many nanoseconds.
+    /// Move the wall clock by this many nanoseconds.
     StepClock(i64),
     /// Reset the connections with a node.
     Reset(u64),

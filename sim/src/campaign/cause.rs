@@ -122,11 +122,9 @@ mod tests {
             ),
             (
                 Property::Recoverability,
-                &[
-                    "node 3 gave up at 3398118047 ns (the log is damaged), although no \
+                &["node 3 gave up at 3398118047 ns (the log is damaged), although no \
                      operation of \
-                   its disk went wrong",
-                ],
+                   its disk went wrong"],
                 "node _ gave up at _ ns (the log is damaged), although no operation of its disk \
                  went wrong",
             ),

@@ -24,7 +24,7 @@ const RUNS: u64 = 512;
 /// generation longer.
 const RUNS_PER_SCENARIO: u64 = 4;
 
-/// So many runs of `general` cost as much as one run of another scenario.
+/// This many runs of `general` cost as much as one run of another scenario.
 const GENERAL_RUNS: u64 = 3;
 
 /// The novelty that each scenario is credited with, so that the shares become even when nothing is
@@ -34,7 +34,7 @@ const CREDIT: u64 = 100;
 /// The runs of a scenario after which a mark counts as missing.
 pub const RUNS_TO_MISS: u64 = 128;
 
-/// One of so many runs of a scenario is run twice, to compare the two.
+/// One in this many runs of a scenario is run twice, to compare the two.
 const TWICE_ONE_IN: u64 = 64;
 
 /// The distance between the first seeds of two scenarios. One seed would give all of them the same

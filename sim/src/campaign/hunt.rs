@@ -48,7 +48,7 @@ impl Quarry {
 
 /// The limits of a hunt.
 pub struct Budget<'a> {
-    /// The most runs.
+    /// The maximum number of runs.
     pub executions_max: u64,
     /// Ends the hunt when it returns true.
     pub spent: &'a dyn Fn() -> bool,

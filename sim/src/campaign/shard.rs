@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-/// The most parts.
+/// The maximum number of parts.
 const COUNT_MAX: u32 = 10_000;
 
 /// A part, and the number of all parts.

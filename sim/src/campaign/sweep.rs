@@ -10,11 +10,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 #[doc(hidden)]
 pub use squall_core::runner::cpu::{cpu_ns, process_cpu_ns};
-
 use squall_core::runner::single::Answers;
 
-use super::key_value;
-use super::panics;
 use super::single::{Accounted, How, Judged, Ran};
 use super::system::AnySystem;
 #[doc(inline)]
@@ -23,6 +20,7 @@ pub use super::system::Named;
 pub use super::tally::{RUNS_FOR_MARKS, Tally, UNAVAILABLE_ONE_IN, Untried};
 use super::vacuity::{self, SEARCHED_RUNS_MAX};
 use super::verdict::{Failure, Verdict};
+use super::{key_value, panics};
 use crate::arena::ArenaKind;
 use crate::extras::ScenarioExtras;
 use crate::plan::draw::stems;
@@ -92,7 +90,7 @@ pub(crate) struct Details {
 
 /// Follows the runs of a sweep. Every worker calls it.
 pub trait Listener: Sync {
-    /// So many runs follow that the sweep was not asked for.
+    /// The sweep adds this many runs to those that were requested.
     fn more(&self, _runs: usize) {}
 
     /// A run begins.
@@ -378,7 +376,7 @@ struct Parts {
     tallies: Vec<Tally>,
     /// The marks of a user's system that each scenario lists.
     listed_marks: Vec<Vec<String>>,
-    /// The marks of a user's system that were reached, each after its scenario.
+    /// The marks of a user's system that were reached, each with its scenario.
     own_marks: BTreeSet<(usize, String)>,
     answers: Answers,
     /// By scenario.

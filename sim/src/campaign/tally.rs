@@ -17,7 +17,7 @@ pub const RUNS_FOR_MARKS: u64 = 20;
 /// have been unlucky.
 const PLANNED_MIN: u64 = 10;
 
-/// At most one run of so many may be without a healthy quorum.
+/// At most one run of this many may be without a healthy quorum.
 pub const UNAVAILABLE_ONE_IN: u64 = 10;
 
 /// The sums over a scenario's runs.
@@ -38,7 +38,7 @@ pub struct Tally {
     pub operations: u64,
     /// Operations with an unknown outcome.
     pub unknown: u64,
-    /// The most operations in flight at once in any run.
+    /// The maximum number of operations in flight at once in any run.
     pub max_in_flight: u64,
     /// Virtual time.
     pub virtual_ns: u64,
@@ -91,7 +91,7 @@ pub enum Untried {
     SwitchedOff,
     /// The arena or the system cannot do it.
     Inexpressible,
-    /// It is an operator's order, and was refused each time.
+    /// It is an admin request, and was refused each time.
     Refused,
 }
 

@@ -10,7 +10,7 @@ use crate::entropy::v1::mix;
 use crate::plan::Plan;
 use crate::scenario::{Expect, GENERAL, bundled};
 
-/// One of so many runs has handles. By their measured cost, they then take a third of the time.
+/// One in this many runs has handles. By their measured cost, they then take a third of the time.
 pub(super) const HANDLES_ONE_IN: u64 = 4;
 
 /// The folder of the bundled scenarios with handles.

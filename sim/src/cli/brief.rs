@@ -13,14 +13,14 @@ pub(crate) fn times(text: &str) -> String {
     let text = crate::run::text::without_padding(text);
     let (mut out, mut rest) = (String::new(), text.as_str());
     while let Some(first) = rest.chars().next() {
-        if let Some((words, behind)) = interval(rest) {
+        if let Some((words, following)) = interval(rest) {
             out += &format!(", {words})");
-            rest = behind;
+            rest = following;
             continue;
         }
-        if let Some((ns, behind)) = instant(rest) {
+        if let Some((ns, following)) = instant(rest) {
             out += &format!("{BEFORE}{} ", seconds(ns));
-            rest = behind;
+            rest = following;
             continue;
         }
 
@@ -60,11 +60,11 @@ fn time(text: &str) -> Option<(u128, usize)> {
 /// The times with which the checker of histories ends an operation, as in
 /// `, 925384302..1256976472)`, and the text after them.
 fn interval(text: &str) -> Option<(String, &str)> {
-    let (times, behind) = text.strip_prefix(", ")?.split_once(')')?;
+    let (times, following) = text.strip_prefix(", ")?.split_once(')')?;
     let (from, until) = times.split_once("..")?;
     let (from_ns, is_time) = (from.parse::<u64>().ok()?, |ns: &u64| *ns >= 1_000_000);
     if until.is_empty() && is_time(&from_ns) {
-        return Some((format!("since {}", seconds(from_ns.into())), behind));
+        return Some((format!("since {}", seconds(from_ns.into())), following));
     }
     Some((
         format!(
@@ -72,14 +72,14 @@ fn interval(text: &str) -> Option<(String, &str)> {
             seconds(from_ns.into()),
             seconds(until.parse().ok().filter(is_time)?.into())
         ),
-        behind,
+        following,
     ))
 }
 
 /// The time after [`BEFORE`], and the text after it.
 fn instant(text: &str) -> Option<(u128, &str)> {
-    let (ns, behind) = text.strip_prefix(BEFORE)?.split_once(' ')?;
-    Some((ns.parse::<u64>().ok()?.into(), behind))
+    let (ns, following) = text.strip_prefix(BEFORE)?.split_once(' ')?;
+    Some((ns.parse::<u64>().ok()?.into(), following))
 }
 
 fn seconds(ns: u128) -> String {

@@ -20,7 +20,8 @@ use crate::campaign::verdict::Verdict;
 use crate::plan::Plan;
 use crate::run::text::Seconds;
 
-/// The most failures of a walk. The walk ends after them, and all of them are shown in full.
+/// The maximum number of failures of a walk. The walk ends after them, and all of them are shown in
+/// full.
 const FAILURES_MAX: usize = 5;
 
 #[derive(Serialize)]

@@ -28,10 +28,11 @@ use crate::system::Cause;
 /// The folder for records, if `--out` is not given.
 pub(crate) const OUT: &str = "seeds";
 
-/// The most records of a campaign per scenario and property. Further failures are only named.
+/// The maximum number of records of a campaign per scenario and property. Further failures are only
+/// named.
 const RECORDS_MAX: usize = 5;
 
-/// The most causes of which a failure is described in full.
+/// The maximum number of causes of which a failure is described in full.
 const SHOWN_MAX: usize = 5;
 
 #[derive(Clone, Debug, Serialize)]

@@ -55,7 +55,8 @@ impl Results<'_> {
         }
         if tally.is_rarely_available() {
             sentences.push(format!(
-                "{name} is vacuous: more than a tenth of its runs had no core, {} of {runs}",
+                "{name} is vacuous: more than a tenth of its runs had no healthy quorum, {} of \
+                 {runs}",
                 tally.unavailable
             ));
         }

@@ -20,7 +20,7 @@ use crate::programs;
 use crate::scenario::load::BUNDLED;
 use crate::scenario::{self, ScenarioError, Source};
 
-/// The most runs of a campaign, because it lists all of them first.
+/// The maximum number of runs of a campaign, because it lists all of them first.
 const RUNS_MAX: u64 = 100_000_000;
 
 pub(super) fn run(arguments: &Run) -> Result<u8, Refused> {

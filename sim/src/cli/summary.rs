@@ -22,10 +22,11 @@ use crate::scenario::Mark;
 pub(super) const BARE_NODES: &str =
     "bare nodes instead of handles: `tend` does not run there, and the term is always 1";
 
-/// The most faults of a scenario that are listed for one reason. The others are only counted.
+/// The maximum number of faults of a scenario that are listed for one reason. The others are only
+/// counted.
 const FAULTS_MAX: usize = 5;
 
-/// The most scenarios that get a row each without `--verbose`.
+/// The maximum number of scenarios that get a row each without `--verbose`.
 pub(super) const ROWS_MAX: usize = 10;
 
 /// The table and its notes.
@@ -304,7 +305,7 @@ fn unavailable(scenarios: &[Named], report: &Report) -> String {
     let some = scenarios.iter().zip(&report.tallies).filter(|(_, tally)| tally.unavailable > 0);
     some.map(|(named, tally)| {
         format!(
-            "{}: {} of {} unavailable, the faults that stayed left no core\n",
+            "{}: {} of {} unavailable, the faults that stayed left no healthy quorum\n",
             shown::name(&named.name),
             tally.unavailable,
             counted(tally.runs, "run")

@@ -34,7 +34,7 @@ use crate::seeds::replay;
 use crate::seeds::retry::{Retried, retry};
 use crate::system::Cause;
 
-/// The most seeds of a scenario, because a test lists all of them first.
+/// The maximum number of seeds of a scenario, because a test lists all of them first.
 const SEEDS_MAX: u64 = 1_000_000;
 
 /// The events for the retries of a record, for each seed of a scenario. The default of 20 seeds
@@ -346,7 +346,7 @@ fn other_system(record: &Path) -> Option<String> {
 }
 
 /// A record must pass, unless a person has marked it as open. Then it must fail as recorded. If its
-/// trace has changed, other seeds look for its failure for so many events.
+/// trace has changed, other seeds look for its failure for this many events.
 fn regression(path: &Path, events: u64, shrink: u32) -> Result<Completion, Failed> {
     if let Some(theirs) = other_system(path) {
         let ours = program().name.as_deref().unwrap_or_default();

@@ -48,8 +48,8 @@ impl ClientRecords {
             .is_some_and(|record| record.last_response_ns.is_some() && record.response_ns.is_none())
     }
 
-    /// Returns whether a client has got responses for so long without an end, and one of them after
-    /// a time.
+    /// Returns whether a client has got responses for this long without an end, and one of them
+    /// after a time.
     pub fn keeps_talking(&self, span_ns: u64, since_ns: u64) -> bool {
         let mut spans = self
             .records
@@ -92,8 +92,8 @@ impl ClientRecords {
         );
     }
 
-    /// Returns whether any client with one of so many commands has worked. Clients take turns among
-    /// the commands.
+    /// Returns whether any client with one of this many commands has worked. Clients take turns
+    /// among the commands.
     pub fn has_worked(&self, command: usize, commands: usize) -> bool {
         self.worked.iter().any(|client| usize::from(client - 1) % commands == command)
     }

@@ -37,7 +37,7 @@ const SIGABRT: i32 = 6;
 /// SIGBUS, SIGFPE and SIGSEGV. No program ends itself with these on purpose.
 const CRASHES: [i32; 3] = [7, 8, 11];
 
-/// A server that waits for nothing but its disk counts as recovered after so many operations.
+/// A server that waits for nothing but its disk counts as recovered after this many operations.
 const RECOVERY_OPERATIONS_MAX: u64 = 12;
 
 /// A node, and the number of a process on it. That of a server is 0.

@@ -37,11 +37,11 @@ use crate::system::{ArenaAction, FIRST_ALARM, SystemAction};
 /// The least time for progress after the healing, whatever a scenario allows the engine.
 const SETTLE_NS_MIN: u64 = Nanos::ms(30_000).0;
 
-/// A run continues for so long after that progress, so that reads can show what was lost.
+/// A run continues for this long after that progress, so that reads can show what was lost.
 const AFTERWARDS_NS: u64 = Nanos::ms(450).0;
 
 /// A client that ends only at an error cannot show progress. So none is demanded once it has got
-/// responses for so long.
+/// responses for this long.
 const TALKING_NS: u64 = SETTLE_NS_MIN / 2;
 
 /// The time before a client starts, at first and after its end.
@@ -62,7 +62,7 @@ pub(super) struct Spec {
 #[derive(Default)]
 pub(super) struct Notes {
     pub marks: BTreeSet<String>,
-    /// The reason why the programs cannot be judged, after its exit code.
+    /// The reason why the programs cannot be judged, with its exit code.
     pub refusal: Option<(u8, String)>,
 }
 

@@ -80,7 +80,7 @@ pub fn check(record: &Record) -> Result<(), String> {
     compare(record, &replay(record).map_err(cannot_run)?)
 }
 
-/// As [`check`]. If the trace has changed, other seeds look for the failure for so many events.
+/// As [`check`]. If the trace has changed, other seeds look for the failure for this many events.
 /// Returns the number of these seeds.
 ///
 /// # Errors

@@ -18,10 +18,11 @@ use crate::plan::{Ends, Fault, Plan, When};
 use crate::run::settings::SettingsError;
 use crate::scenario::{Event, Expect, Mark, Nanos, Target};
 
-/// The start of a run costs as much as so many events.
+/// The start of a run costs as much as this many events.
 pub(crate) const START_EVENTS: u64 = 1_000;
 
-/// A record that misses one of its marks gets so many tries to reach them all, whatever these cost.
+/// A record that misses one of its marks gets this many tries to reach them all, whatever these
+/// cost.
 const TRIES_FOR_MARKS: u64 = 50;
 
 /// The tries for one record.
@@ -34,7 +35,7 @@ pub(crate) struct Retried {
     pub has_marks: bool,
 }
 
-/// Tries a record's plan for about so many events, if its replay has passed with another trace.
+/// Tries a record's plan for about this many events, if its replay has passed with another trace.
 pub(crate) fn retry(
     system: &dyn AnySystem,
     record: &Record,

@@ -13,7 +13,7 @@ use crate::story::chronicle::{Chronicle, Kind};
 /// Each function spells out one source of chance. It returns `None` if the plan does not have it.
 pub(super) const SOURCES: [fn(&Plan, &Chronicle) -> Option<Plan>; 2] = [messages, slow_disks];
 
-/// The most mishaps that are tried.
+/// The maximum number of mishaps that are tried.
 const MISHAPS_MAX: usize = 500;
 
 /// Names the nodes of targets that are drawn, and the places of a drawn membership change.

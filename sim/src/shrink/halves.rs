@@ -28,7 +28,7 @@ pub(super) fn all(best: &FailingRun) -> Vec<Edit> {
     edits
 }
 
-/// Keeps one of so many operations of each client.
+/// Keeps one of this many operations of each client.
 fn thin(plan: &mut Plan, one_in: usize) {
     for client in &mut plan.clients {
         let mut places = 0..;

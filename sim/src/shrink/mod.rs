@@ -33,7 +33,7 @@ fn edit(change: impl Fn(&mut Plan) + Sync + 'static) -> Edit {
     Box::new(change)
 }
 
-/// The most faults that may replace the weather. A longer list says less than a rate.
+/// The maximum number of faults that may replace the weather. A longer list says less than a rate.
 const EXPLICIT_MAX: usize = 12;
 
 /// The size of a failing run.

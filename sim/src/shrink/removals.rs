@@ -112,7 +112,7 @@ pub(super) fn whole_kinds(best: &FailingRun) -> Vec<Edit> {
     [edit(|plan| plan.faults.clear()), operations].into_iter().chain(kinds).collect()
 }
 
-/// Removes so many faults in a row.
+/// Removes this many faults in a row.
 pub(super) fn faults(best: &FailingRun, length: usize) -> Vec<Edit> {
     let count = best.plan.faults.len();
     (0..count)
@@ -134,7 +134,7 @@ pub(super) fn clients(best: &FailingRun) -> Vec<Edit> {
     .collect()
 }
 
-/// Removes so many operations in a row, counted over all clients.
+/// Removes this many operations in a row, counted over all clients.
 pub(super) fn operations(best: &FailingRun, length: usize) -> Vec<Edit> {
     let without = |from: usize| {
         edit(move |plan| {

@@ -19,7 +19,7 @@ use crate::scenario::{Nanos, What};
 use crate::seeds::retry::START_EVENTS;
 use crate::story::chronicle::Chronicle;
 
-/// A system call of a program is no event, but takes about as long as so many.
+/// A system call of a program is no event, but takes about as long as this many.
 const EVENTS_PER_SYSTEM_CALL: u64 = 10;
 
 /// A plan and its failing run.

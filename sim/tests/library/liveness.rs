@@ -2,8 +2,8 @@
 //! the switches against such faults must be necessary. Outages: a healthy quorum must also answer
 //! writes while faults happen.
 //!
-//! Not here: the choice of the healthy quorum (`run/clique.rs`), the bundled scenarios themselves
-//! (`scenarios.rs`).
+//! Not here: the choice of the healthy quorum (`run/phases/clique.rs`), the bundled scenarios
+//! themselves (`scenarios.rs`).
 
 // With planted nondeterminism, every verdict is `Nondeterminism`.
 #![cfg(not(feature = "unordered"))]
@@ -164,7 +164,7 @@ fn runs_without_a_core_are_counted_apart_and_too_many_of_them_are_vacuous() {
     assert_eq!((wrong.verdict().code(), wrong.failed.len()), (11, 2));
     assert_eq!(
         wrong.failed[0].failure.message,
-        "found a run that passed, expected a run without a core"
+        "found a run that passed, expected a run without a healthy quorum"
     );
 }
 

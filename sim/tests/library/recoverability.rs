@@ -1,8 +1,8 @@
 //! A node that halts without a reason is a violation; one with a reason is not. Faults of disks are
 //! deterministic.
 //!
-//! Not here: the arithmetic of the atlas (`run/atlas.rs`), the disk itself (`disk/tests.rs`), the
-//! bundled scenarios.
+//! Not here: the arithmetic of the atlas (`fault_model/atlas.rs`), the disk itself
+//! (`disk/tests.rs`), the bundled scenarios.
 
 // With planted nondeterminism, every verdict is `Nondeterminism`.
 #![cfg(not(feature = "unordered"))]

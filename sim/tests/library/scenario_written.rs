@@ -114,7 +114,7 @@ fn a_short_story_will_do_and_a_missing_one_is_described() {
 
 /// The correct text, its mistaken replacement, and the hint that the error must contain.
 const HINTS: &[(&str, &str, &str)] = &[
-    // Numbers or texts in the place of names.
+    // Numbers or texts in place of names.
     ("Isolate(Leader)", "Isolate(3)", "found `3`, expected `Node(3)`"),
     ("Isolate(Leader)", "Isolate(\"3\")", "expected `Node(3)`"),
     (

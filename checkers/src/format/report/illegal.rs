@@ -3,12 +3,13 @@
 //! Not here: the meaning of the fields (`crate::linearizability::Explanation`), and the text for
 //! people.
 
+use serde::Serialize;
+
 use super::{Json, Places, as_object, sources};
 use crate::format::{OtherStart, UntypedRun};
 use crate::history::Outcome;
 use crate::linearizability::{Answer, Explanation, Illegal, Relation, Source};
 use crate::sort;
-use serde::Serialize;
 
 /// The reason why there is no order. Operations are named by their ids.
 #[derive(Debug, Default, Serialize)]
@@ -24,7 +25,8 @@ pub struct IllegalJson {
     pub prefix: Vec<u64>,
     /// An order of the operations before it; `null` if a limit was hit.
     pub order: Option<Vec<u64>>,
-    /// Operations that cannot be ordered, whichever other operations are taken into account.
+    /// An unsatisfiable core: operations that cannot be ordered, whichever other operations are
+    /// taken into account.
     pub core: CoreJson,
     /// The possible sources of the answers in the core.
     pub answers: Vec<AnswerJson>,

@@ -1,16 +1,18 @@
 //! The data of a history's page: operations, faults, and the order that was found or why there is
 //! none.
 
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+
 use super::{Json, Places, as_object, sources};
 use crate::format::{Annotation, UntypedRun};
 use crate::history::Outcome;
 use crate::linearizability::Explanation;
 use crate::printable::{cut, printable};
-use serde::Serialize;
-use std::borrow::Cow;
-use std::collections::BTreeMap;
 
-/// The most characters of a call or a state on the page. The file has them in full.
+/// The maximum number of characters of a call or a state on the page. The file has them in full.
 const CALL_MAX: usize = 400;
 
 /// The history of clients, with its verdict.

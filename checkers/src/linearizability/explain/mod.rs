@@ -76,8 +76,9 @@ const ANSWERS_MAX: usize = 32;
 pub struct Explanation<K> {
     /// The object.
     pub key: K,
-    /// The operation without a place: without its return, the history up to then is linearizable.
-    /// Operations that were pending at that time count with the answers that they got later.
+    /// The first operation that no order can explain. Without its return, the history up to then is
+    /// linearizable. Operations that were pending at that time count with the answers that they got
+    /// later.
     pub operation: u64,
     /// The time of its return.
     pub died_at: u64,
@@ -94,7 +95,7 @@ pub struct Explanation<K> {
     /// Operations that cannot be ordered.
     pub core: Core,
     /// The sources of the answers in the core, by invocation. If the core has more than 32
-    /// operations, only the last ones and the one that died are included.
+    /// operations, only the last ones and the unexplained one are included.
     pub answers: Vec<Answer>,
 }
 
@@ -116,7 +117,8 @@ pub struct Reached {
     pub after: Vec<u64>,
 }
 
-/// Operations that cannot be ordered, whichever other operations are taken into account.
+/// An unsatisfiable core: operations that cannot be ordered, whichever other operations are taken
+/// into account.
 ///
 /// That means: they have no order by themselves, and none together with any selection of the other
 /// operations of the prefix. The set is *minimal* if this is true of no set with one operation
@@ -129,7 +131,7 @@ pub struct Reached {
 /// remaining ones are to blame.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Core {
-    /// By invocation. The operation that died is always among them.
+    /// By invocation. The unexplained operation is always among them.
     pub operations: Vec<u64>,
     /// True if it is known that no operation can be left out. Otherwise a limit was hit.
     pub is_minimal: bool,

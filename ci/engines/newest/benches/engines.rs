@@ -22,7 +22,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 const SEEDS: u64 = 15;
 
-/// The longest times without a leader are rare, so that scenario has so many times as many seeds.
+/// The longest times without a leader are rare, so that scenario has this many times as many seeds.
 const CRASH_SEEDS: u64 = 14;
 
 /// The bytes before each message of Squall. They are added to the messages of the others, which

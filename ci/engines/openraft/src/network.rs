@@ -24,7 +24,7 @@ use tokio::sync::oneshot;
 use crate::runtime::Runtime;
 use crate::{Raft, Types, io, may_trigger};
 
-/// A request or an answer, after the drawn number of its call.
+/// A request or an answer, with the drawn number of its call.
 #[derive(Clone)]
 pub struct Letter(pub u64, pub Body);
 

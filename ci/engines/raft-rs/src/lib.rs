@@ -144,7 +144,8 @@ impl Protocol for Node {
     }
 
     fn message(&mut self, _: u64, Letter(message): Letter, io: &mut Io<'_, Self>) {
-        // An error is about this message only: its sender is no member, or its proposal is dropped.
+        // An error is about this message only: its sender is not a member, or its proposal is
+        // dropped.
         let _ = self.raw.step(message);
         self.advance(io);
     }

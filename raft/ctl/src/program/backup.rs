@@ -90,7 +90,7 @@ struct Draft {
 }
 
 impl Draft {
-    /// Makes the draft of a backup, in the place of one that an interrupted job has left.
+    /// Makes the draft of a backup, in place of one that an interrupted job has left.
     fn claim(backup: &Path) -> Result<Self, Refused> {
         let mut path = backup.as_os_str().to_owned();
         path.push(".unfinished");

@@ -41,7 +41,7 @@ pub(super) struct FolderRepair {
 pub(super) enum What {
     /// Write this number into the boot file.
     LastBoot(BootNumber),
-    /// Remove a folder that is in the place of a file.
+    /// Remove a folder that is in place of a file.
     Remove(PathBuf),
     /// Change nothing. The advice is for people.
     Nothing(&'static str),

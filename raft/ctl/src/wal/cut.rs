@@ -22,7 +22,7 @@ use crate::shell;
 /// The number of bytes that are copied at a time.
 pub(super) const COPY_BYTES: usize = 1 << 20;
 
-/// The most folders beside one log. More repairs than this must be a mistake.
+/// The maximum number of folders beside one log. More repairs than this must be a mistake.
 const CUTS_MAX: u32 = 10_000;
 
 const WHY: &str = "why.txt";

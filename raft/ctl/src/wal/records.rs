@@ -1,5 +1,4 @@
-//! The records in the folder of a commit log's member. Their checkpoint takes the place of a
-//! snapshot.
+//! The records in the folder of a commit log's member. Their checkpoint replaces a snapshot.
 //!
 //! Only `squallctl` has the code of that service.
 

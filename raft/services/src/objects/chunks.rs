@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::item::{Item, Revision};
 
-/// A chunk ends after so many bytes.
+/// A chunk ends after this many bytes.
 const CHUNK_BYTES: u64 = 128 << 10;
 
 /// A revision, and the number of an event in it.

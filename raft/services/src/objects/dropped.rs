@@ -19,7 +19,7 @@ const BYTES_MAX: u64 = 16 << 20;
 /// A revision with more deletions keeps only ranges around their keys.
 const DELETIONS_MAX: usize = 16;
 
-/// The most ranges of one revision.
+/// The maximum number of ranges of one revision.
 const RANGES_MAX: usize = 1_024;
 
 /// A version, and the one that it has replaced.
@@ -75,8 +75,8 @@ impl Dropped {
 impl Remains {
     /// Returns whether an event of these keys may be missing.
     pub fn may_lack(&self, keys: &Keys) -> bool {
-        let behind = self.deleted.partition_point(|range| range.first() < keys.first());
-        self.deleted[behind.saturating_sub(1)..].iter().take(2).any(|range| range.overlaps(keys))
+        let following = self.deleted.partition_point(|range| range.first() < keys.first());
+        self.deleted[following.saturating_sub(1)..].iter().take(2).any(|range| range.overlaps(keys))
     }
 
     fn bytes(&self) -> u64 {

@@ -32,13 +32,14 @@ const FIRST_TICK_NS: u64 = 100_000_000;
 const TICK_PART: u64 = 16;
 const TICK_NS_MAX: u64 = 60_000_000_000;
 
-/// A new leader spares leases for so long, because nobody could renew while there was no leader.
+/// A new leader spares leases for this long, because nobody could renew while there was no leader.
 const GRACE_NS: u64 = 1_000_000_000;
 
-/// A deposed leader waits so long for the answer to its command, and looks at no stamps meanwhile.
+/// A deposed leader waits this long for the answer to its command, and looks at no stamps
+/// meanwhile.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The most stamps in one look and in one command.
+/// The maximum number of stamps in one look and in one command.
 const STAMPS_MAX: usize = 4_096;
 
 #[derive(Default)]

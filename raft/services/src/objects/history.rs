@@ -16,7 +16,8 @@ use super::item::{Item, Revision};
 use super::keys::Keys;
 use crate::mutants::mutant;
 
-/// A watch finds its events by their keys if it has at most so many keys, and so many new versions.
+/// A watch finds its events by their keys if it has at most this many keys, and this many new
+/// versions.
 const FEW_KEYS: usize = 32;
 const FEW_VERSIONS: usize = 1_024;
 
@@ -130,7 +131,7 @@ impl History {
         Error::Compacted { found, oldest: self.compacted.max(Revision(1)), newest: self.revision }
     }
 
-    /// Drops the versions that only revisions before `oldest` need. It takes time for each event
+    /// Drops the versions that only revisions before `oldest` need. Its cost grows with each event
     /// since the last compaction.
     pub fn compact(&mut self, oldest: Revision) {
         let passed =

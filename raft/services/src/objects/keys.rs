@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 pub enum Keys {
     /// This key.
     One(Bytes),
-    /// The keys from the first one up to the second one, without that.
+    /// The keys from the first one up to, but not including, the second one.
     Between(Bytes, Bytes),
     /// This key and all after it.
     From(Bytes),

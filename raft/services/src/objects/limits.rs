@@ -13,14 +13,15 @@ pub const KEY_BYTES_MAX: u64 = 4 << 10;
 /// The longest value.
 pub const VALUE_BYTES_MAX: u64 = 512 << 10;
 
-/// The most conditions of a transaction, and the most operations in each of its branches.
+/// The maximum number of conditions of a transaction, and the most operations in each of its
+/// branches.
 pub const TXN_OPS_MAX: u64 = 1_024;
 
 /// The largest transaction. Each condition and operation counts as an item.
 pub const TXN_BYTES_MAX: u64 = 960 << 10;
 
-/// The items in the answer to one transaction. Its ranges end after that, and say that there are
-/// more.
+/// The size limit for the items in the answer to one transaction. Its ranges end at the limit, and
+/// say that there are more.
 pub const ANSWER_BYTES_MAX: u64 = 2 << 20;
 
 /// An item counts as its key, its value and so many bytes, which is about the memory that it takes
@@ -38,9 +39,9 @@ pub const TTL_MAX: Duration = Duration::from_secs(365 * 24 * 3_600);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Settings {
-    /// The most bytes of all present items and leases. Default 2 GiB.
+    /// The maximum number of bytes of all present items and leases. Default 2 GiB.
     pub quota_bytes: u64,
-    /// The store compacts all but so many revisions before the present one. Default 100,000.
+    /// The store compacts all but this many revisions before the present one. Default 100,000.
     pub history_revisions: u64,
     /// It compacts further if replaced and deleted items take more bytes than these. Default 256
     /// MiB.

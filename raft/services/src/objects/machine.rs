@@ -113,7 +113,7 @@ pub struct LeaseInfo {
     pub keys: Vec<Bytes>,
 }
 
-/// The figures of the store.
+/// The statistics of the store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Usage {
@@ -269,7 +269,7 @@ impl Machine for Objects {
 }
 
 impl Objects {
-    /// The figures of this state.
+    /// The statistics of this state.
     #[must_use]
     pub fn usage(&self) -> Usage {
         let Self { settings, history, leases, .. } = self;

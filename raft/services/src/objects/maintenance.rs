@@ -21,13 +21,13 @@ const ROUND_NS: (u64, u64) = (2_000_000, 500_000_000);
 /// and the state keeps its size.
 const REST_NS: (u64, u64) = (10_000_000, 300_000_000_000);
 
-/// A leader that stays full for so long transfers leadership. A snapshot often makes room sooner.
+/// A leader that stays full for this long transfers leadership. A snapshot often makes room sooner.
 const TRANSFER_AFTER_NS: u64 = 200_000_000;
 
 /// The pause after a transfer. Commands wait during each attempt.
 const TRANSFER_PAUSE_NS: u64 = 4_000_000_000;
 
-/// An item takes at most so many bytes in a snapshot, beside its key and its value.
+/// An item takes at most this many bytes in a snapshot, beside its key and its value.
 const SAVED_ITEM_BYTES: u64 = 64;
 
 pub(super) async fn tend<E: Env>(raft: Raft<Objects, E>) {

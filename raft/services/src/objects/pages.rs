@@ -19,16 +19,17 @@ use super::item::{Event, Item, Revision};
 use super::keys::Keys;
 use crate::mutants::mutant;
 
-/// A page of a watch ends after so many bytes of events.
+/// A page of a watch ends after this many bytes of events.
 const PAGE_BYTES: u64 = 256 << 10;
 
-/// It also ends when so many events were looked at, because commands wait meanwhile.
+/// It also ends when this many events were looked at, because commands wait meanwhile.
 const PAGE_LOOKS: u64 = 4_096;
 
-/// All pages of one answer together end after so many times that.
+/// All pages of one answer together end after this many times that.
 const PAGES_AT_ONCE: u64 = 16;
 
-/// The most events, and the most bytes of their keys, for which the touched keys are listed.
+/// The maximum number of events, and the most bytes of their keys, for which the touched keys are
+/// listed.
 const TOUCHED_MAX: usize = 16_384;
 const TOUCHED_BYTES_MAX: usize = 1 << 20;
 
@@ -64,7 +65,7 @@ impl Work {
     }
 }
 
-/// The next page for each of the first watches, as far as one answer goes.
+/// The next page for each of the first watches, or as many as fit into one response.
 fn pages(
     wants: &[Want],
     page: impl Fn(&Want, &mut Work) -> Result<Page, Error>,

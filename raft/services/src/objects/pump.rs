@@ -41,7 +41,7 @@ const FEW: usize = 8;
 const REST_PART: u64 = 8;
 const REST_MAX_NS: u64 = 100_000_000;
 
-/// The queries of version 2 are left out for so long after a member could not read one.
+/// The queries of version 2 are left out for this long after a member could not read one.
 const OLD_NS: u64 = 1_000_000_000;
 
 /// A page as its readers share it.

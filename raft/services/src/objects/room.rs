@@ -33,7 +33,7 @@ const SEGMENT_STEP_BYTES: u64 = 512 << 10;
 const MARGIN_SEGMENTS: u64 = 8;
 const MARGIN_BYTES_MAX: u64 = 256 << 20;
 
-/// The volume is measured again after so many bytes of commands at the latest, because other
+/// The volume is measured again after this many bytes of commands at the latest, because other
 /// programs may fill it.
 const UNMEASURED_BYTES_MAX: u64 = 16 << 20;
 
@@ -158,7 +158,7 @@ impl Space for Room {
     }
 
     fn may_receive(&self, snapshot_bytes: u64) -> bool {
-        // The snapshot takes the place of the reserve.
+        // The snapshot replaces the reserve.
         let fits = |Level { disk, margin, .. }| {
             (disk.free + disk.reserved).saturating_sub(snapshot_bytes) > margin / 4
         };

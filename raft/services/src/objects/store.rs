@@ -80,7 +80,7 @@ impl Store {
     }
 }
 
-/// The ways to the cluster.
+/// Connecting.
 impl<E: Env> Store<E> {
     /// The store through a member in this process. It keeps that member running, as a clone of the
     /// handle does.
@@ -125,7 +125,7 @@ impl<E: Env> Store<E> {
         Self { is_local: false, ..self.clone() }
     }
 
-    /// The client below the store, which has the operator's calls.
+    /// The underlying client, for admin requests.
     #[must_use]
     pub const fn cluster(&self) -> &ClusterClient<E> {
         &self.link.client
@@ -330,7 +330,7 @@ impl<E: Env> Store<E> {
 
 /// Leases.
 impl<E: Env> Store<E> {
-    /// Grants a lease. It lasts at least so long from the beginning of this call.
+    /// Grants a lease. It lasts at least its time to live from the beginning of this call.
     pub async fn grant(&self, ttl: Duration) -> Result<Lease, Error> {
         check_ttl(ttl)?;
         self.lease_by(Command::Grant(ttl)).await

@@ -108,7 +108,7 @@ impl Objects {
         bytes
     }
 
-    /// Checks that the store may grow by so many bytes.
+    /// Checks that the store may grow by this many bytes.
     pub(super) fn has_room(&self, bytes: u64) -> Result<(), Error> {
         let (needed, quota) =
             (self.history.present_bytes + self.leases.bytes() + bytes, self.settings.quota_bytes);
@@ -213,7 +213,7 @@ impl Objects {
             .map_or(self.history.revision, |(revision, _)| revision.max(self.history.revision))
     }
 
-    /// Commits the changes that began at so many past bytes, and notes whether they were large.
+    /// Commits the changes that began at this many past bytes, and notes whether they were large.
     pub(super) fn commit_since(&mut self, past_bytes: u64) -> Revision {
         if self.history.past_bytes - past_bytes > self.settings.history_bytes / 2 {
             self.history.dropped.last_large = self.newest();

@@ -259,7 +259,7 @@ pub struct Range {
     /// The revision that is read; `None` for the present one.
     #[serde(default, skip_serializing_if = "is_default")]
     pub revision: Option<Revision>,
-    /// The most items.
+    /// The maximum number of items.
     #[serde(default, skip_serializing_if = "is_default")]
     pub limit: Option<u64>,
     /// True if the last key comes first.
@@ -288,7 +288,7 @@ impl Range {
         Self { revision: Some(revision), ..self }
     }
 
-    /// Reads at most so many.
+    /// Reads at most this many.
     #[must_use]
     pub fn limit(self, items: u64) -> Self {
         Self { limit: Some(items), ..self }
@@ -355,7 +355,7 @@ pub enum Outcome {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Found {
-    /// The revision that was read. A watch from the next one tells all later changes.
+    /// The revision that was read. A watch from the next one reports all later changes.
     pub revision: Revision,
     /// The items.
     pub items: Vec<Item>,

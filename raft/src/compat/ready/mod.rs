@@ -73,7 +73,7 @@
 //! let commands: Vec<_> = applied.iter().filter(|entry| entry.payload != Payload::Noop).collect();
 //! assert_eq!(commands[0].payload, Payload::Command(Bytes::from_static(b"x = 1")));
 //!
-//! // The disk alone is enough to go on.
+//! // The disk alone is enough to continue.
 //! let again = RawNode::restart(&disk, LogIndex(2), 43)?;
 //! assert_eq!(again.core().log().last().index, LogIndex(2));
 //! # Ok::<(), Box<dyn std::error::Error>>(())

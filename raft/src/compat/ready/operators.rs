@@ -32,11 +32,13 @@ pub enum OperatorError<E> {
 #[non_exhaustive]
 pub enum OperatorOutcome {
     /// The new members are in the log, in this entry, and the node acts by them. The change is
-    /// final when the entry is among the committed ones. Or the members stay as they are.
+    /// final when the entry is among the committed ones. An error means that the membership is
+    /// unchanged.
     Change(Result<LogId, ChangeError>),
-    /// This member campaigns or leads, and the node leads no more. Or the node keeps leading.
+    /// The result of a leadership transfer: the member that now campaigns or leads, or the reason
+    /// why this node still leads.
     HandOver(Result<NodeId, HandoverError>),
-    /// The node lost its leadership otherwise. The next leader may still finish a change.
+    /// The node lost its leadership for another reason. The next leader may still finish a change.
     Unknown,
 }
 
@@ -68,6 +70,7 @@ impl RawNode {
     /// # Errors
     /// If the node does not lead, or cannot transfer leadership to that member. The node then keeps
     /// leading.
+    #[doc(alias("transfer_leadership", "transfer_leader"))]
     pub fn hand_over(
         &mut self,
         to: Option<NodeId>,

@@ -1,4 +1,4 @@
-//! Snapshots of the caller's state machine, which take the place of the log's head.
+//! Snapshots of the caller's state machine, which replace the log's head.
 //!
 //! ```text
 //!  leader                                        follower that needs removed entries
@@ -63,9 +63,9 @@ pub enum SnapshotError {
 }
 
 impl RawNode {
-    /// Takes a snapshot of the caller's state machine, and compacts the log after it. `applied` is
-    /// the last entry that the state contains. The caller decides when. A later batch has the
-    /// snapshot, to be persisted ([`Batch::snapshot`](super::Batch::snapshot)).
+    /// Takes a snapshot of the caller's state machine, and purges the entries that it covers.
+    /// `applied` is the last entry that the state contains. The caller decides when. A later batch
+    /// has the snapshot, to be persisted ([`Batch::snapshot`](super::Batch::snapshot)).
     ///
     /// [`Snapshots::trailing_entries`](crate::config::Snapshots::trailing_entries) stay in the log,
     /// for followers that are a little behind. The node keeps the state for other followers.

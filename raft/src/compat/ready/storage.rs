@@ -49,7 +49,7 @@ impl From<Persist> for Write {
 /// 2. the [snapshot](Batch::snapshot), which is rare;
 /// 3. the [log's head](Batch::log_head), which comes with it.
 ///
-/// A state machine must have taken over the snapshot to [restore](Batch::restore) by then, too.
+/// A state machine must have installed the snapshot to [restore](Batch::restore) by then, too.
 /// Committed entries come out again when the batch is confirmed.
 ///
 /// If the data cannot be made durable, drop the node. Messages that depend on them are then never
@@ -92,7 +92,7 @@ impl Batch {
         &self.content.writes
     }
 
-    /// A snapshot to persist. It takes the place of the one before.
+    /// A snapshot to persist. It replaces the one before.
     #[must_use]
     pub fn snapshot(&self) -> Option<&Snapshot> {
         self.content.snapshot.as_ref().map(|(snapshot, _)| &**snapshot)
@@ -106,9 +106,9 @@ impl Batch {
         self.content.snapshot.as_ref().map(|(_, head)| *head)
     }
 
-    /// A snapshot that takes the place of the state machine's whole state, because the log no
-    /// longer has the entries that the state machine lacks. It comes from a leader, or at a restart
-    /// from the storage.
+    /// A snapshot that replaces the state machine's whole state, because the log no longer has the
+    /// entries that the state machine lacks. It comes from a leader, or at a restart from the
+    /// storage.
     #[must_use]
     pub fn restore(&self) -> Option<&Snapshot> {
         self.content.restore.as_deref()

@@ -36,10 +36,10 @@ use super::inflight::{Inflight, Room, Sent};
 use crate::limit::Limit;
 use crate::types::{LocalTime, LogIndex};
 
-/// The most entries that wait for company.
+/// The maximum number of entries that wait for company.
 const HELD_MAX: u64 = 2;
 
-/// Entries wait for company while so many times as many are in flight. Under a steady load, they
+/// Entries wait for company while this many times as many are in flight. Under a steady load, they
 /// then wait for less than this share of a round trip.
 const APPENDS_PER_ROUND_TRIP: u64 = 5;
 

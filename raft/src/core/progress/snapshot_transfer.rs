@@ -20,9 +20,9 @@ pub(super) struct SnapshotTransfer {
     file_bytes: u64,
     /// The length of the longest part.
     part_bytes: u64,
-    /// The most bytes in flight, unless a single part is longer. The follower tells it. Older
-    /// releases take one part at a time. It is halved with each loss, because the link may have no
-    /// room for so many parts.
+    /// The maximum number of bytes in flight, unless a single part is longer. The follower tells
+    /// it. Older releases take one part at a time. It is halved with each loss, because the link
+    /// may have no room for this many parts.
     room_bytes: u64,
     is_reading: bool,
     /// The number of heartbeats that were answered since the last news of a part.
@@ -110,7 +110,7 @@ const TIMEOUT: (u32, u32) = (4, 1_024);
 /// over, and the next loss must be noticed.
 const LEARNED_TIMEOUT_MAX: u32 = 128;
 
-/// A repair ends after so many losses without an advance, because the follower gets no entries
+/// A repair ends after this many losses without an advance, because the follower gets no entries
 /// meanwhile. It then asks again. [`SnapshotTransfer::patience`] reaches its last value before.
 const REPAIR_LOSSES_MAX: u32 = 10;
 
@@ -119,8 +119,8 @@ const REPAIR_LOSSES_MAX: u32 = 10;
 /// disk causes them too.
 const RESTARTS_MAX: u32 = 10;
 
-/// The same holds after so many heartbeats without an advance, which are minutes. A follower never
-/// begins anew if its disk hangs, or if it cannot store a snapshot of a single part.
+/// The same holds after this many heartbeats without an advance, which are minutes. A follower
+/// never begins anew if its disk hangs, or if it cannot store a snapshot of a single part.
 pub(super) const WAITED_MAX: u32 = 4 * TIMEOUT.1;
 
 impl Progress {

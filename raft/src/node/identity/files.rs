@@ -27,7 +27,7 @@ fn name(which: usize) -> FileName {
     IDENTITY_NAMES[which].into()
 }
 
-/// News may take one part in so many of the disk's time.
+/// News may take one part in this many of the disk's time.
 const SHARE: u64 = 20;
 
 /// A write in flight.
@@ -36,7 +36,7 @@ struct Write {
     op: OpId,
     began: LocalTime,
     /// The operation of the log that was in flight then.
-    behind: Option<OpId>,
+    after: Option<OpId>,
 }
 
 /// The writer of the files.
@@ -70,7 +70,7 @@ impl Files {
             record.batches = store.batches();
             let write = self.next_write(record);
             self.in_flight = Some(Write {
-                behind: store.in_flight(),
+                after: store.in_flight(),
                 op: store.start_background_op(write, out),
                 began: now,
             });
@@ -100,13 +100,13 @@ impl Files {
     /// Returns whether it shows that the disk works for the log, whose present operation may have
     /// waited for it.
     pub fn written(&mut self, now: LocalTime, is_ok: bool, store: &Wal) -> bool {
-        let Some(Write { began, behind, .. }) = self.in_flight.take() else { return false };
+        let Some(Write { began, after, .. }) = self.in_flight.take() else { return false };
         self.rests_until = began.plus_ns(now.0.saturating_sub(began.0).saturating_mul(SHARE));
         if is_ok {
             self.turn();
         }
         self.is_behind |= !is_ok;
-        is_ok && behind != store.in_flight()
+        is_ok && after != store.in_flight()
     }
 
     const fn turn(&mut self) {

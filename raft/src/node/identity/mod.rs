@@ -18,7 +18,7 @@
 //! since the copy was made. Members of older releases do not greet and bear no tag, so they are
 //! heard as before.
 //!
-//! This file starts and halts the node. `meetings` exchanges the greetings, `verdict`, `bootstrap`
+//! This file starts and halts the node. `handshake` exchanges the greetings, `verdict`, `bootstrap`
 //! and `renewal` judge them, `digests` compares the state machines, and `record` and `files` keep
 //! the memory.
 

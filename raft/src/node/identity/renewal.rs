@@ -12,7 +12,7 @@ use crate::greeting::Bootstrap;
 use crate::observation::Observation;
 use crate::types::NodeId;
 
-/// A leader repeats a lost renewal after so many longest election timeouts. An operator may have
+/// A leader repeats a lost renewal after this many longest election timeouts. An operator may have
 /// started the member first.
 const RENEWAL_TIMEOUT: u64 = 10;
 

@@ -6,7 +6,7 @@ use super::record::Known;
 use crate::greeting::{Greeting, History, Objection, Position};
 use crate::types::{Incarnation, LogIndex, NodeId};
 
-/// A drive without protection against power losses may lose so many acknowledged batches. Its
+/// A drive without protection against power losses may lose this many acknowledged batches. Its
 /// member catches up.
 const BATCHES_MAY_BE_LOST: u64 = 1;
 
@@ -114,7 +114,7 @@ pub(super) fn judge(
         return (verdict, Some(Known { incarnation, position, ..new(known.since) }));
     }
 
-    // Nothing counts that a node says who is no member, so it may have any folder.
+    // Nothing counts that a node says who is not a member, so it may have any folder.
     let Some(present) = standing.present else { return (Verdict::Counts, None) };
     if known.incarnation >= present.max(claimed) {
         return (

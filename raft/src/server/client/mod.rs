@@ -42,7 +42,7 @@ const WRITE_NS_PER_KIB: u64 = 1_000_000;
 /// that member is missing.
 const BALANCER_TRIES: (usize, usize) = (48, 6);
 
-/// The pauses between dials grow so many times longer if the server is full, because each dial
+/// The pauses between dials grow this many times longer if the server is full, because each dial
 /// costs it a handshake.
 const FULL_REDIAL_FACTOR: u64 = 8;
 
@@ -80,13 +80,15 @@ pub struct Options {
     pub requests_max: usize,
     /// Time limit for each of these: the lookup of the name, connecting to an address, the
     /// handshake there, and a write. A write has a millisecond more for each KiB. Default 1 s.
+    #[doc(alias = "timeout")]
     pub patience_ns: u64,
     /// Something is sent at least this often. Default 10 s.
     pub keepalive_ns: u64,
     /// Pause after the first failed dial, and the longest one. Default 10 ms and 1 s.
     pub redial_ns: (u64, u64),
-    /// A server that has not answered a ping for so long is disconnected, and its open requests are
-    /// lost. Servers of release 0.1.0 do not answer pings and may be silent for ever. Default 3 s.
+    /// A server that has not answered a ping for this long is disconnected, and its open requests
+    /// are lost. Servers of release 0.1.0 do not answer pings and may be silent for ever. Default 3
+    /// s.
     pub silence_ns: u64,
 }
 

@@ -212,7 +212,7 @@ impl<E: Env> ClusterClient<E> {
         self.change_until(Change::default().without(node), until).await.map(|()| node)
     }
 
-    /// Puts the node at an address in the place of a member, in one change, and returns the new id.
+    /// Puts the node at an address in place of a member, in one change, and returns the new id.
     ///
     /// # Errors
     /// Those of [`Self::add`] and [`Self::remove`].
@@ -289,19 +289,20 @@ impl<E: Env> ClusterClient<E> {
         })
     }
 
-    /// Lets the first member that is ready take the leadership over, and returns its id.
+    /// Transfers leadership to the first voter that is ready, and returns its id.
     ///
     /// # Errors
-    /// [`Failure::Handover`] if the leader stays.
+    /// [`Failure::Handover`] if the transfer fails.
+    #[doc(alias = "transfer_leadership")]
     pub async fn hand_over(&self) -> Result<NodeId, Failure> {
         self.pass_leadership(None, self.deadline()).await
     }
 
-    /// Lets one member take the leadership over, and returns its id. Nothing happens if it leads
-    /// already.
+    /// Transfers leadership to one member, and returns its id. Nothing happens if it leads already.
     ///
     /// # Errors
-    /// [`Failure::Handover`] if the leader stays.
+    /// [`Failure::Handover`] if the transfer fails.
+    #[doc(alias("transfer_leadership", "transfer_leader"))]
     pub async fn hand_over_to(&self, who: impl Into<Who>) -> Result<NodeId, Failure> {
         let until = self.deadline();
         self.pass_leadership(Some(self.resolve(&who.into()).await?), until).await
@@ -316,8 +317,8 @@ impl<E: Env> ClusterClient<E> {
         self.order(&*self.member(&who.into())?, Request::Campaign, self.deadline()).await.map(drop)
     }
 
-    /// Like [`Self::campaign`], but tells a leader from the other members that refuse. It asks for
-    /// the role after the refusal.
+    /// Like [`Self::campaign`], but succeeds if the member is the leader already. It asks for the
+    /// role after the refusal.
     ///
     /// # Errors
     /// [`Refused::MayNotCampaign`] if the member hears another leader, or cannot be elected.

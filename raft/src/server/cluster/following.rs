@@ -22,7 +22,7 @@ use crate::types::NodeId;
 /// The time between two looks at the members, while calls miss one that cannot be reached.
 const LOOK_NS: u64 = 1_000_000_000;
 
-/// At least one of so many looks is taken.
+/// At least one of this many looks is taken.
 const LOOKS_WHILE_WELL: u64 = 30;
 
 impl<E: Env> ClusterClient<E> {

@@ -28,7 +28,7 @@ pub(super) struct Member<E: Env> {
 pub(super) enum Link<E: Env> {
     Remote(Client<E>),
     Local(E, Local),
-    /// The node is no member any more. It keeps its place in the route.
+    /// The node is no longer a member. It keeps its place in the route.
     Gone,
 }
 

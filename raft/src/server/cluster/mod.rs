@@ -125,6 +125,7 @@ pub enum Failure {
     #[error("the request was refused: {0}")]
     Refused(Refused),
     /// Time ran out, and the request had no effect.
+    #[doc(alias = "Timeout")]
     #[error("found no leader in time, and the request had no effect; {0}")]
     OutOfTime(Standing),
     /// Time ran out, or the session expired, while an answer was missing. The request may have
@@ -203,6 +204,35 @@ impl fmt::Display for Standing {
 
 /// A client of a cluster. Clones are cheap, and share the connections, the session and the
 /// knowledge about the leader.
+///
+/// # Example
+///
+/// The client retries by itself. Its caller must still tell a command that has failed from one
+/// whose outcome is unknown. `Counter` is the cluster's [`Machine`](crate::Machine).
+///
+/// ```no_run
+/// # #[derive(Default, serde::Serialize, serde::Deserialize)]
+/// # struct Counter(u64);
+/// # impl squall_raft::Machine for Counter {
+/// #     type Command = u64;
+/// #     type Answer = u64;
+/// #     fn apply(&mut self, add: u64, _: &squall_raft::Applying) -> u64 { self.0 += add; self.0 }
+/// # }
+/// # #[tokio::main]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// use squall_raft::{ClusterClient, Native};
+///
+/// let client = ClusterClient::connect(Native::without_disk(), "10.0.0.1:7000").await?;
+///
+/// match client.apply::<Counter>(5).await {
+///     Ok(done) => println!("the counter is {}", done.answer),
+///     // Another call could add 5 twice.
+///     Err(failure) if failure.is_unknown() => eprintln!("perhaps added: {failure}"),
+///     Err(failure) => return Err(failure.into()),
+/// }
+/// # Ok(())
+/// # }
+/// ```
 pub struct ClusterClient<E: Env> {
     shared: Arc<ClientState<E>>,
     /// `None` for the default.
@@ -330,6 +360,7 @@ impl<E: Env> ClusterClient<E> {
 
     /// The same client with another time limit. Each request has an answer or fails within this
     /// time. Default 10 s, or ten longest election timeouts if that is more.
+    #[doc(alias = "timeout")]
     #[must_use]
     pub fn within(&self, timeout: Duration) -> Self {
         Self { timeout: Some(timeout), ..self.clone() }

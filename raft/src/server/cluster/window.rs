@@ -10,8 +10,8 @@ use std::collections::BTreeSet;
 
 use crate::types::SessionId;
 
-/// The most that the next number may be ahead of the first awaited one. By default members cache so
-/// many answers, and refuse commands after them.
+/// The most that the next number may be ahead of the first awaited one. By default members cache
+/// this many answers, and refuse commands after them.
 const SPAN: u64 = 128;
 
 /// One session, if there is one, and the awaited numbers in it.

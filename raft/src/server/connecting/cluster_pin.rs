@@ -18,7 +18,7 @@ use crate::server::wire::Introduction;
 use crate::status::Status;
 use crate::types::{BootNumber, ClusterId, NodeId};
 
-/// The length of a cluster id or an origin that was drawn. JSON has exact numbers of so many
+/// The length of a cluster id or an origin that was drawn. JSON has exact numbers of this many
 /// digits.
 pub(in crate::server) const DRAWN_DIGITS: u32 = 15;
 

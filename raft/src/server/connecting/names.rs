@@ -24,11 +24,11 @@ use crate::server::env::tasks::lock;
 /// The time to wait for a lookup if an earlier answer is known.
 const TIMEOUT: Duration = Duration::from_millis(50);
 
-/// The most names whose answers are kept.
+/// The maximum number of names whose answers are kept.
 const NAMES_MAX: usize = 1_024;
 
-/// The most lookups of different names at the same time. Each holds a thread of the runtime's pool
-/// for blocking work.
+/// The maximum number of lookups of different names at the same time. Each holds a thread of the
+/// runtime's pool for blocking work.
 const LOOKUPS_MAX: usize = 32;
 
 /// Looks names up, and remembers the answers.

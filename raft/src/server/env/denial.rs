@@ -48,6 +48,7 @@ pub enum Flaw {
     #[error("has expired, or is not valid yet")]
     Expired,
     /// No trusted CA has signed it.
+    #[doc(alias = "UnknownCA")]
     #[error("comes from an unknown CA")]
     UnknownAuthority,
     /// It states no role, or another one than *member* where a member is needed.

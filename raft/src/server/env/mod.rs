@@ -56,7 +56,7 @@ pub trait Env: Clone + Send + Sync + 'static {
         self.sleep_until(at)
     }
 
-    /// Runs a future beside the caller until it ends or is aborted.
+    /// Runs a future in the background until it ends or is aborted.
     fn spawn(&self, future: impl Future<Output = ()> + Send + 'static) -> Self::Task;
 
     /// Runs a piece of work that may take seconds: the node's state machine applies the commands at
@@ -117,8 +117,8 @@ pub trait Env: Clone + Send + Sync + 'static {
         None
     }
 
-    /// The time after which a handshake gives up its place if no other place is free. By default it
-    /// keeps it until its deadline.
+    /// The time after which a handshake gives up its connection slot if no other slot is free. By
+    /// default it keeps the slot until its deadline.
     fn crowded_handshake_ns(&self) -> Option<u64> {
         None
     }
@@ -183,7 +183,7 @@ pub trait Env: Clone + Send + Sync + 'static {
     /// folder as soon as the operation in flight has ended. Must not wait.
     fn release(&self) {}
 
-    /// Called when a server starts. Reserves so many of the files and connections that this
+    /// Called when a server starts. Reserves this many of the files and connections that this
     /// environment may open, for the server's disk and its peers.
     fn keep_descriptors(&self, _count: usize) {}
 

@@ -21,7 +21,7 @@ use rustix::fs::{OFlags, fcntl_setfl};
 /// The lengths of writes that gain from this, in bytes.
 const LENGTHS: RangeInclusive<usize> = 64 << 10..=LARGE_PAGE_BYTES;
 
-/// After so many refusals in a row no further attempt is made, because each one costs a copy.
+/// After this many refusals in a row no further attempt is made, because each one costs a copy.
 const REFUSALS_MAX: u32 = 8;
 
 /// The length of a large page.

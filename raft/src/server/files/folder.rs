@@ -75,7 +75,7 @@ pub enum OpenError {
     /// The path, or one above it, leads to something else than a folder.
     #[error("{path}: found {found}, expected a folder")]
     NotAFolder {
-        /// The path that is no folder.
+        /// The path that is not a folder.
         path: PathBuf,
         /// The kind of thing that was found.
         found: &'static str,

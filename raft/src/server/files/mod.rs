@@ -57,9 +57,9 @@ pub use super::env::peers_file::PeersPlace;
 pub use super::stores::folder_snapshots::FolderSnapshots;
 use crate::process::{DiskError, DiskOp, DiskReply};
 
-/// The most files that a folder has open at the same time: the idle ones, one or two that wait for
-/// a sync, the folder and the lock. The queue for snapshots has the folder open as well, and a few
-/// snapshots.
+/// The maximum number of files that a folder has open at the same time: the idle ones, one or two
+/// that wait for a sync, the folder and the lock. The queue for snapshots has the folder open as
+/// well, and a few snapshots.
 pub(super) const OPEN_FILES_MAX: usize = open::IDLE_MAX + 4 + 4;
 
 /// A disk that carries out the operations of a [`Process`](crate::process::Process).

@@ -21,8 +21,8 @@ use rustix::io::Errno;
 use super::private;
 use crate::process::FileName;
 
-/// The most files that stay open without need. A process may open at least 256, and needs most of
-/// them for connections.
+/// The maximum number of files that stay open without need. A process may open at least 256, and
+/// needs most of them for connections.
 pub(super) const IDLE_MAX: usize = 32;
 
 /// Open files by name.

@@ -25,7 +25,7 @@ use crate::server::tap::Tap;
 use crate::server::{Halted, StartError};
 use crate::types::{ClusterId, NodeId};
 
-/// The reason why a member did not start. Its folder keeps all that it had.
+/// The reason why a member did not start. Its folder has lost no data.
 #[derive(Error)]
 #[non_exhaustive]
 pub enum BuildError {
@@ -41,8 +41,8 @@ pub enum BuildError {
     /// The settings, the folder and the cluster at the join address do not belong together.
     #[error("{0}")]
     Contradiction(String),
-    /// The node has found no cluster, or has not become a member. The next start continues from
-    /// there.
+    /// The node has discovered no cluster, or has not become a member. The next start continues
+    /// from there.
     #[error("{0}")]
     Join(String),
     /// The node has halted while it started, for example at a damaged log.
@@ -75,6 +75,35 @@ type Tune<T> = Vec<Box<dyn Fn(&mut T) + Send + Sync>>;
 
 /// The settings of a member. The same ones serve for its first start, each restart, and a start
 /// after its disk was lost.
+///
+/// # Example
+///
+/// Three machines run this code, each with its own address in `listen`. They bootstrap a cluster
+/// once all three are up. `Counter` is any [`Machine`].
+///
+/// ```no_run
+/// # #[derive(Default, serde::Serialize, serde::Deserialize)]
+/// # struct Counter(u64);
+/// # impl squall_raft::Machine for Counter {
+/// #     type Command = u64;
+/// #     type Answer = u64;
+/// #     fn apply(&mut self, add: u64, _: &squall_raft::Applying) -> u64 { self.0 += add; self.0 }
+/// # }
+/// # #[tokio::main]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// use squall_raft::Raft;
+///
+/// let raft = Raft::<Counter>::builder("data")
+///     .listen("10.0.0.1:7000")
+///     .join("10.0.0.1:7000,10.0.0.2:7000,10.0.0.3:7000")
+///     .trust_the_network() // Use `tls` unless the network is private.
+///     .start()
+///     .await?;
+///
+/// eprintln!("the member has ended: {}", raft.ended().await);
+/// # Ok(())
+/// # }
+/// ```
 #[must_use = "a builder does nothing until it is started"]
 pub struct Builder<M: Replicated> {
     pub(super) machine: M::Inner,
@@ -131,7 +160,7 @@ impl<M: Machine> Raft<M> {
         Builder::new(folder.into(), name_of::<M>().to_owned(), Typed::default())
     }
 
-    /// Starts a cluster of so many voters in this process, with disks and a network in memory. It
+    /// Starts a cluster of this many voters in this process, with disks and a network in memory. It
     /// is meant for tests. The network cuts links by [`Self::address`].
     ///
     /// # Errors
@@ -226,12 +255,13 @@ impl<M: Replicated> Builder<M> {
     /// [`Self::expect_nodes`] for that. A node without any address bootstraps a cluster of its own,
     /// unless a member of its former cluster dials it within six [election
     /// timeouts](Self::election_timeout).
+    #[doc(alias("bootstrap", "discovery"))]
     pub fn join(mut self, addresses: impl Addresses) -> Self {
         self.settings.list.extend(addresses.into_list());
         self
     }
 
-    /// The number of nodes of a new cluster. No node bootstraps it before so many have answered.
+    /// The number of nodes of a new cluster. No node bootstraps it before this many have answered.
     /// With it, one name for all nodes is enough for [`Self::join`], such as a headless Service of
     /// Kubernetes. It must be more than half of the nodes that start.
     pub fn expect_nodes(mut self, nodes: usize) -> Self {
@@ -254,6 +284,7 @@ impl<M: Replicated> Builder<M> {
     /// With `false`, a node with an empty folder only joins, and never bootstraps a cluster. Set it
     /// once the cluster exists: nodes whose volumes are all missing then fail, and do not serve an
     /// empty state. Default `true`.
+    #[doc(alias = "bootstrap")]
     pub fn may_found(mut self, may_found: bool) -> Self {
         self.settings.may_found = may_found;
         self
@@ -272,8 +303,8 @@ impl<M: Replicated> Builder<M> {
         self
     }
 
-    /// Lets a node with an empty folder change no members by itself. Its start waits until an
-    /// operator [adds](Raft::add) it.
+    /// Keeps a node with an empty folder from adding itself to the cluster. Its start waits until
+    /// an operator [adds](Raft::add) it.
     pub fn wait_until_added(mut self) -> Self {
         self.settings.role = Role::Added;
         self
@@ -337,8 +368,8 @@ impl<M: Replicated> Builder<M> {
         self
     }
 
-    /// Takes a snapshot after a random time between this one and twice this one, too, if anything
-    /// is new.
+    /// Also takes snapshots by time, if there are new entries. Each wait is drawn between this
+    /// interval and twice the interval.
     pub fn snapshot_interval(mut self, interval: Duration) -> Self {
         self.settings.snapshot_interval = Some(interval);
         self
@@ -370,8 +401,8 @@ impl<M: Replicated> Builder<M> {
         self
     }
 
-    /// Keeps the log and the vote in a store of one's own. The folder still holds who the member
-    /// is.
+    /// Keeps the log and the vote in a store of one's own. The member's identity stays in the
+    /// folder.
     pub fn log_store(mut self, store: impl LogStore) -> Self {
         self.parts.log = Some(Box::new(store));
         self
@@ -383,8 +414,8 @@ impl<M: Replicated> Builder<M> {
         self
     }
 
-    /// Runs the member at an address of a network in memory, with a disk in memory in the place of
-    /// its folder. A clone of the disk restarts it.
+    /// Runs the member at an address of a network in memory, with a disk in memory in place of its
+    /// folder. A clone of the disk restarts it.
     pub fn in_memory(mut self, network: &MemNetwork, address: &str, disk: MemDisk) -> Self {
         self.parts.place = Place::Memory(disk);
         self.network(network.at(address)).listen(address).trust_the_network()
@@ -414,8 +445,7 @@ impl<M: Replicated> Builder<M> {
         self
     }
 
-    /// Shows each input and effect of the node to a tap, in the place of
-    /// [`Tracing`](crate::Tracing).
+    /// Shows each input and effect of the node to a tap, in place of [`Tracing`](crate::Tracing).
     ///
     /// A tap sees the node with its type of state machine, so the calling crate compiles a driver
     /// of its own.

@@ -49,7 +49,7 @@ pub struct Leadership {
 pub enum Event {
     /// It has another leader, another term, or no leader any more.
     Leadership(Leadership),
-    /// It acts by other members.
+    /// Its membership configuration has changed.
     Members(Vec<Member>),
     /// A step of the engine, such as a vote, a snapshot or an applied entry.
     Engine(Observation),

@@ -8,9 +8,8 @@ use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::Raft;
-use super::Space;
 use super::survey::Surveyed;
+use super::{Raft, Space};
 use crate::applier::{Applying, Epoch, StateMachine};
 use crate::server::cluster::Failure;
 use crate::server::env::Env;
@@ -24,6 +23,45 @@ use crate::server::env::Env;
 /// A folder and a cluster keep the name of the type as serde knows it, and refuse another one. To
 /// rename the type, keep that name with `#[serde(rename = "OldName")]`, or with
 /// `#[serde(expecting = "struct OldName")]` if it has a flattened field.
+///
+/// # Example
+///
+/// A command that cannot succeed is in the log nevertheless. So its failure is an answer, and never
+/// a panic.
+///
+/// ```
+/// use serde::{Deserialize, Serialize};
+/// use squall_raft::{Applying, LogIndex, Machine, Term};
+///
+/// #[derive(Default, Serialize, Deserialize)]
+/// struct Stock(u64);
+///
+/// #[derive(Serialize, Deserialize)]
+/// enum Command {
+///     Add(u64),
+///     Take(u64),
+/// }
+///
+/// impl Machine for Stock {
+///     type Command = Command;
+///     /// The new stock, or `None` if the command is refused.
+///     type Answer = Option<u64>;
+///
+///     fn apply(&mut self, command: Command, _: &Applying) -> Option<u64> {
+///         self.0 = match command {
+///             Command::Add(count) => self.0.checked_add(count)?,
+///             Command::Take(count) => self.0.checked_sub(count)?,
+///         };
+///         Some(self.0)
+///     }
+/// }
+///
+/// // A state machine can be tested without a cluster.
+/// let (mut stock, at) = (Stock::default(), Applying::new(LogIndex(1), Term(1)));
+/// assert_eq!(stock.apply(Command::Add(2), &at), Some(2));
+/// assert_eq!(stock.apply(Command::Take(3), &at), None);
+/// ```
+#[doc(alias = "FSM")]
 pub trait Machine: Default + Serialize + DeserializeOwned + Send + 'static {
     /// A change of the state.
     type Command: Serialize + DeserializeOwned;
@@ -43,13 +81,13 @@ pub trait Machine: Default + Serialize + DeserializeOwned + Send + 'static {
 
     /// Answers a command that changes nothing, without the log. Clients in other processes
     /// [read](crate::ClusterClient::read) through this method. The default is `None`: the command
-    /// is no query.
+    /// is not a query.
     fn query(&self, query: Self::Command) -> Option<Self::Answer> {
         let _ = query;
         None
     }
 
-    /// The oldest version that carries this command out as this one does. The default is
+    /// The oldest version in which this command has its present effect. The default is
     /// [`Self::VERSION`]. Return a lower one for commands that have not changed, so that the
     /// cluster accepts them during an upgrade.
     fn version_of(command: &Self::Command) -> u32 {
@@ -78,7 +116,7 @@ pub trait Machine: Default + Serialize + DeserializeOwned + Send + 'static {
     /// The command by which the state learns that its cluster was restored or revived. Clients may
     /// know a later state then, so counters should jump. The first member applies it before it
     /// serves any client. If that start is interrupted, the next one does so again. The default is
-    /// no command.
+    /// not a command.
     fn after_restore(epoch: &Epoch) -> Option<Self::Command> {
         let _ = epoch;
         None
@@ -91,10 +129,11 @@ pub trait Machine: Default + Serialize + DeserializeOwned + Send + 'static {
         None
     }
 
-    /// Work that each member does beside the state machine, such as a command when a time has
-    /// passed. It begins after the start and is dropped when the member ends. Its handle does not
-    /// keep the member running. [`Raft::env`] has its clock. After a panic it begins again, with a
-    /// growing pause, and the status names the panic.
+    /// A background task of each member, for example to send a command when a timer expires. It
+    /// begins after the start and is dropped when the member ends. Its handle does not keep the
+    /// member running. [`Raft::env`] has its clock. After a panic it begins again, with a growing
+    /// pause, and the status names the panic.
+    #[doc(alias = "background_task")]
     fn tend<E: Env>(raft: Raft<Self, E>) -> impl Future<Output = ()> + Send {
         drop(raft);
         async {}

@@ -62,6 +62,32 @@ use crate::types::{LogIndex, NodeId, Term};
 ///
 /// Each call has a time limit ([`Self::within`]), and its future may be dropped at any time. A
 /// command that was given up may still take effect.
+///
+/// # Example
+///
+/// A write at one member is visible to a read at any other. `Counter` is a [`Machine`] that adds
+/// numbers. Real members are started by a [`Builder`].
+///
+/// ```
+/// # #[derive(Default, serde::Serialize, serde::Deserialize)]
+/// # struct Counter(u64);
+/// # impl squall_raft::Machine for Counter {
+/// #     type Command = u64;
+/// #     type Answer = u64;
+/// #     fn apply(&mut self, add: u64, _: &squall_raft::Applying) -> u64 { self.0 += add; self.0 }
+/// # }
+/// # #[tokio::main]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// use squall_raft::Raft;
+///
+/// let (_network, members) = Raft::<Counter>::cluster_in_memory(3).await?;
+///
+/// let done = members[1].apply(5).await?;
+/// assert_eq!(done.answer, 5);
+/// assert_eq!(members[2].read(|counter| counter.0).await?, 5);
+/// # Ok(())
+/// # }
+/// ```
 pub struct Raft<M: Replicated, E: Env = Standard> {
     untyped: Untyped<E>,
     types: PhantomData<fn(M) -> M>,
@@ -100,23 +126,25 @@ impl<M: Replicated, E: Env> fmt::Debug for Raft<M, E> {
     }
 }
 
-/// Commands, and the end.
+/// Commands and shutdown.
 impl<M: Replicated, E: Env> Raft<M, E> {
     /// The same member with another time limit for each call. Default 10 s, or ten longest election
     /// timeouts if that is more.
+    #[doc(alias = "timeout")]
     #[must_use]
     pub fn within(&self, limit: Duration) -> Self {
         self.untyped.within(limit).typed()
     }
 
-    /// The same member, whose commands only it may append, and only while it leads this term. So a
-    /// decision of a deposed leader never takes effect after a command of its successor.
-    /// [`Self::leadership`] tells the term.
+    /// Returns a fenced handle: its commands are appended only by this member, and only while it
+    /// leads this term. So a decision of a deposed leader never takes effect after a command of its
+    /// successor. [`Self::leadership`] returns the term.
     ///
     /// Otherwise a command fails with [`Refused::NotLeader`], and has no effect. One that is in
     /// flight when the leadership ends fails with [`Failure::Unknown`]: if it takes effect, its
     /// entry has this term. The same holds for commands through [`Self::client`]. Reads, barriers
-    /// and the calls of operators are not fenced.
+    /// and admin requests are not fenced.
+    #[doc(alias = "fence")]
     #[must_use]
     pub fn as_leader_of(&self, term: Term) -> Self {
         self.untyped.fenced(Some(term)).typed()
@@ -137,11 +165,12 @@ impl<M: Replicated, E: Env> Raft<M, E> {
         self.untyped.typed()
     }
 
-    /// Has a command carried out exactly once, whichever member leads.
+    /// Commits and applies a command exactly once, whichever member leads.
     ///
     /// # Errors
     /// After [`Failure::Unknown`], the command may have taken effect. After [`Failure::Answer`] it
     /// has. After any other, it never will.
+    #[doc(alias("propose", "client_write"))]
     pub async fn apply(&self, command: M::Command) -> Result<Done<M::Answer>, Failure> {
         #[cfg(feature = "metrics")]
         let began = self.untyped.inner.env.now();
@@ -169,12 +198,13 @@ impl<M: Replicated, E: Env> Raft<M, E> {
 
     /// Waits until the member has ended, and returns why: [`Failure::Stopped`],
     /// [`Failure::Removed`] or [`Failure::Halted`]. It has no time limit. A service should exit
-    /// then: a shutdown is complete, so a leader has handed over.
+    /// then: a shutdown is complete, including the leadership transfer.
     pub async fn ended(&self) -> Failure {
         self.untyped.inner.hub.ended().await
     }
 
-    /// This member's client of the whole cluster, which can also ask and order other members.
+    /// This member's client of the whole cluster, which can also send admin requests to other
+    /// members.
     ///
     /// # Errors
     /// The reason why this member has ended.
@@ -210,7 +240,7 @@ impl<M: Replicated, E: Env> Raft<M, E> {
         &self.untyped.inner.address
     }
 
-    /// How this member is: its role, term, leader and indexes, and the lag, last contact and
+    /// This member's status: its role, term, leader and indexes, and the lag, last contact and
     /// breaker of each peer.
     #[must_use]
     pub fn status(&self) -> Status {
@@ -266,7 +296,7 @@ impl<M: Replicated, E: Env> Raft<M, E> {
     }
 }
 
-/// The calls of operators. Each works at any member, and fails as the call of the same name on
+/// Admin requests. Each works at any member, and fails as the call of the same name on
 /// [`ClusterClient`].
 impl<M: Replicated, E: Env> Raft<M, E> {
     /// The members as the leader sees them: [`ClusterClient::members`].
@@ -289,7 +319,7 @@ impl<M: Replicated, E: Env> Raft<M, E> {
         self.client()?.remove(who).await
     }
 
-    /// Puts the node at an address in the place of a member: [`ClusterClient::replace`].
+    /// Puts the node at an address in place of a member: [`ClusterClient::replace`].
     pub async fn replace(&self, old: impl Into<Who>, address: &str) -> Result<NodeId, Failure> {
         self.client()?.replace(old, address).await
     }
@@ -299,12 +329,14 @@ impl<M: Replicated, E: Env> Raft<M, E> {
         self.client()?.change(change).await
     }
 
-    /// Lets another member than the present leader lead: [`ClusterClient::hand_over`].
+    /// Transfers leadership to any other voter: [`ClusterClient::hand_over`].
+    #[doc(alias = "transfer_leadership")]
     pub async fn hand_over(&self) -> Result<NodeId, Failure> {
         self.client()?.hand_over().await
     }
 
-    /// Lets one member lead: [`ClusterClient::hand_over_to`].
+    /// Transfers leadership to one member: [`ClusterClient::hand_over_to`].
+    #[doc(alias("transfer_leadership", "transfer_leader"))]
     pub async fn hand_over_to(&self, who: impl Into<Who>) -> Result<NodeId, Failure> {
         self.client()?.hand_over_to(who).await
     }
@@ -330,7 +362,7 @@ impl<M: Replicated, E: Env> Raft<M, E> {
 
 /// Typed calls from outside of the members.
 impl<E: Env> ClusterClient<E> {
-    /// Has a command of a state machine carried out exactly once, like [`Raft::apply`].
+    /// Commits and applies a typed command exactly once, like [`Raft::apply`].
     ///
     /// # Errors
     /// As [`Raft::apply`]. A cluster of another state machine, or of an older version, refuses the

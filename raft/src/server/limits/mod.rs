@@ -52,11 +52,11 @@ pub struct Limits {
     /// these and one part. A write that control messages alone would fill grows until it has one
     /// part of bulk. Default 64 KiB.
     pub write_bytes: usize,
-    /// Connections that have not identified yet. Default 64.
+    /// Connections that have not completed their handshake. Default 64.
     pub strangers_max: usize,
     /// Clients that are connected at the same time. Default 1,024. There are fewer if the process
     /// may not open enough files: see [`Self::descriptors_kept`]. Members and operators have
-    /// further places.
+    /// reserved connections.
     pub sessions_max: usize,
     /// Requests of one client that wait for an answer. The next one is not read before one of them
     /// is answered. Default 256.
@@ -73,7 +73,7 @@ pub struct Limits {
     /// Payload bytes of one batch, unless a single request is larger. Default 1 MiB, which one
     /// append carries by default.
     pub batch_bytes_max: u64,
-    /// A client that sends nothing for so long is disconnected. Default 60 s.
+    /// A client that sends nothing for this long is disconnected. Default 60 s.
     pub session_idle_ns: u64,
     /// Disk operations that wait for the disk. The store never has more than 3: it writes one
     /// batch, reads one piece back and repairs one segment, or reads two pieces ahead during a
@@ -82,11 +82,11 @@ pub struct Limits {
     /// Time limit for each of these: looking up a peer's name, connecting to one of its addresses,
     /// and the handshake, no matter which side dialled. Default: the longest election timeout.
     pub handshake_ns: u64,
-    /// If nothing is sent on a connection for so long, a ping follows, at the latest after twice
+    /// If nothing is sent on a connection for this long, a ping follows, at the latest after twice
     /// this time. A client gets pings at this interval while its next request is not read. Default:
     /// half of the longest election timeout.
     pub keepalive_ns: u64,
-    /// A connection on which nothing arrives for so long is closed. Default: twice the longest
+    /// A connection on which nothing arrives for this long is closed. Default: twice the longest
     /// election timeout.
     pub idle_ns: u64,
     /// Time limit for a write, to which [`Self::write_ns_per_kib`] is added. Default: the longest
@@ -227,7 +227,7 @@ impl Limits {
         limits.inflight_bytes_max = limits.inflight_bytes_max.min(bytes_max);
     }
 
-    /// Time limit for a write of so many bytes.
+    /// Time limit for a write of this many bytes.
     #[must_use]
     pub fn write_deadline_ns(&self, bytes: usize) -> u64 {
         let kib = (bytes as u64).div_ceil(1024);

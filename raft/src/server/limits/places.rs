@@ -20,7 +20,7 @@ const PER_PEER: usize = 4;
 /// members.
 const QUESTIONS: usize = 8;
 
-/// The most connections beyond the limit on clients.
+/// The maximum number of connections beyond the limit on clients.
 pub(in crate::server) const fn beyond_clients(peers: usize) -> usize {
     reserved(peers).saturating_add(QUESTIONS)
 }

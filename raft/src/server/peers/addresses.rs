@@ -47,7 +47,7 @@ impl Addresses {
         self.last = Some(address);
     }
 
-    /// The addresses to try. A node that is no member has none, but it may still dial.
+    /// The addresses to try. A node that is not a member has none, but it may still dial.
     pub(super) fn to_dial(&self) -> Vec<String> {
         let mut all: Vec<String> = Vec::new();
         for address in

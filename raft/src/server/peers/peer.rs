@@ -201,7 +201,7 @@ impl<S: StateMachine + Send + 'static, E: Env> Peer<S, E> {
         }
     }
 
-    /// Dials until either side has reached the other. `None` if the peer is no member any more.
+    /// Dials until either side has reached the other. `None` if the peer is no longer a member.
     async fn dial_on(&self, backoff: &mut Backoff) -> Option<Identified<E>> {
         let (shared, who) = (&self.shared, (self.shared.me, self.id));
         let mut outage = Outage::new(shared.env.now(), shared.limits.breaker_failures.get());

@@ -1,6 +1,6 @@
 //! The peers of a server: those of its settings, and the members whose addresses stand in the log.
 //!
-//! Only members are dialled. A peer that is no member any more may still connect, because it may
+//! Only members are dialled. A peer that is no longer a member may still connect, because it may
 //! not know of its removal.
 //!
 //! A member that has missed a change does not know the new members, and one of them may lead. So a
@@ -29,7 +29,7 @@ use crate::server::wire::Hello;
 use crate::server::wire::codec::KINDS_WITH_GREETINGS;
 use crate::types::NodeId;
 
-/// The most peers without an address.
+/// The maximum number of peers without an address.
 const UNKNOWN_MAX: usize = 64;
 
 /// The peers, and what a new one needs.

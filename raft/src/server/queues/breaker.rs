@@ -71,7 +71,7 @@ pub enum State {
 }
 
 impl Breaker {
-    /// A closed breaker that opens after so many failures in a row.
+    /// A closed breaker that opens after this many failures in a row.
     #[must_use]
     pub const fn new(threshold: NonZeroU32) -> Self {
         Self { threshold, state: State::Closed { failures: 0 } }

@@ -21,8 +21,8 @@ use crate::server::queues::waiting::Asked;
 use crate::server::shared_node::gate::{Check, Gate, Passage};
 use crate::server::shared_node::{SharedNode, space};
 
-/// A request that is too new waits so long, because the last member may have been upgraded a moment
-/// ago. Clients wait longer.
+/// A request that is too new waits this long, because the last member may have been upgraded a
+/// moment ago. Clients wait longer.
 const HOLD_NS: u64 = 300_000_000;
 
 /// The time between two looks meanwhile.

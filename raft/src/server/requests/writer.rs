@@ -140,7 +140,7 @@ where
         self.send().await
     }
 
-    /// Counts the frame that was encoded after so many bytes.
+    /// Counts the frame that was encoded after this many bytes.
     fn count_frame(&self, before: usize) {
         add(&self.shared.counters.frames_sent, 1);
         add(&self.shared.counters.bytes_sent, (self.bytes.len() - before) as u64);

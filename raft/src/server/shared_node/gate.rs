@@ -56,7 +56,7 @@ pub(in crate::server) trait Gate:
         false
     }
 
-    /// Returns whether the handle compares the states, in the place of the node's digests.
+    /// Returns whether the handle compares the states, in place of the node's digests.
     fn compares_states(&self) -> bool {
         false
     }

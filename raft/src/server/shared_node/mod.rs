@@ -124,8 +124,8 @@ pub(super) struct SharedNode<S: StateMachine, E: Env> {
 /// Disk operations, and the environment that carries them out.
 pub(super) type DiskQueue<E> = (E, mpsc::Receiver<(OpId, DiskOp)>);
 
-/// The most operations that a node has in flight beside its log: two writes of snapshots, a read
-/// for a follower, one for itself, and a write of an identity file.
+/// The maximum number of operations that a node has in flight beside its log: two writes of
+/// snapshots, a read for a follower, one for itself, and a write of an identity file.
 const SNAPSHOT_OPS: usize = 5;
 
 pub(super) struct NodeState<S: StateMachine> {

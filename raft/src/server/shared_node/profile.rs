@@ -45,7 +45,7 @@ pub(in crate::server) struct Profile {
     pub has_slow_queries: bool,
     /// See [`Node::snapshot_in_proportion`](crate::node::Node::snapshot_in_proportion).
     pub snapshots_in_proportion: bool,
-    /// The most bytes of the entries that trail a snapshot's file.
+    /// The maximum number of bytes of the entries that trail a snapshot's file.
     pub trailing_bytes: Option<u64>,
 }
 

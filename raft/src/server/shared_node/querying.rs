@@ -23,7 +23,8 @@ use crate::types::LocalTime;
 /// The approximate length of an answer without the state machine's output.
 const FRAME_BYTES: usize = 32;
 
-/// The most queries of one client that travel to the thread of the state machine together.
+/// The maximum number of queries of one client that travel to the thread of the state machine
+/// together.
 const QUERIES_PER_TRIP: usize = 64;
 
 /// The queries of all clients together may take so long without a pause.

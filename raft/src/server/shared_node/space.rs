@@ -31,8 +31,8 @@ pub trait Space: fmt::Debug + Send + Sync + RefUnwindSafe {
     /// environment tells its usage.
     fn fit(&self, _disk: &DiskUsage, _config: &mut Config) {}
 
-    /// Answers a query that is no command of a [`Machine`](crate::Machine). So members can ask each
-    /// other about their room.
+    /// Answers a query that is not a command of a [`Machine`](crate::Machine). So members can ask
+    /// each other about their room.
     fn query(&self, _query: &[u8]) -> Option<Bytes> {
         None
     }

@@ -14,7 +14,7 @@ use crate::process::OpId;
 use crate::server::env::Env;
 use crate::store::log_store::LogOp;
 
-/// The most operations that a node has in flight at its log store: a write and a read.
+/// The maximum number of operations that a node has in flight at its log store: a write and a read.
 const LOG_OPS: usize = 2;
 
 impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {

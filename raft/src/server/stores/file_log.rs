@@ -25,7 +25,7 @@ const SNAPSHOT: &str = "snapshot";
 /// The next content of one of them, while it is written.
 const NEXT: &str = "next";
 
-/// The most bytes of a snapshot's state in one record.
+/// The maximum number of bytes of a snapshot's state in one record.
 const RECORD_BYTES: usize = 1 << 20;
 
 /// A durable [`Storage`] in a folder, on the log that a server uses. Calls block until the disk is

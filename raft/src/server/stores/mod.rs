@@ -1,4 +1,4 @@
-//! Other places than a real folder for a node's log, vote and snapshots.
+//! Alternatives to a real folder for a node's log, vote and snapshots.
 //!
 #![doc = include_str!("../../../docs/stores.md")]
 

@@ -15,8 +15,8 @@ use crate::types::{ClusterId, LogId};
 /// that it covers.
 ///
 /// Calls come one after the other, and may block. The node removes old snapshots itself, by
-/// [`Snapshots::retained`](crate::config::Snapshots::retained). An error costs the snapshot at
-/// hand. A panic halts the node, and so does a store that cannot be listed at a start.
+/// [`Snapshots::retained`](crate::config::Snapshots::retained). After an error, the node drops the
+/// affected snapshot. A panic halts the node, and so does a store that cannot be listed at a start.
 pub trait SnapshotStore: Send + 'static {
     /// Begins a snapshot. It is not listed before it is published.
     ///
@@ -57,8 +57,8 @@ pub trait SnapshotStore: Send + 'static {
 
 /// A snapshot that is being written. If it is dropped, or its process dies, it is never listed.
 pub trait SnapshotSink: Write + Send {
-    /// Makes the snapshot durable, and lists it. It takes the place of any other with the same last
-    /// entry. A crash leaves all of it or nothing.
+    /// Makes the snapshot durable, and lists it. It replaces any other with the same last entry. A
+    /// crash leaves all of it or nothing.
     ///
     /// # Errors
     /// If it may not be durable.

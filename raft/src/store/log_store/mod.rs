@@ -1,4 +1,4 @@
-//! A user's own store for the log and the vote, in the place of the segments.
+//! A user's own store for the log and the vote, in place of the segments.
 //!
 //! The store keeps opaque bytes: one *record* for each entry, and one *state*. The state has the
 //! owner, term and vote, and the range of the records that count. So the write of the state commits
@@ -49,7 +49,7 @@ pub trait LogStore: Send + 'static {
 
     /// Stores a batch in three steps, and returns when the first two are durable:
     ///
-    /// 1. Put the [records](LogBatch::records), in the place of any others with the same indexes.
+    /// 1. Put the [records](LogBatch::records), in place of any others with the same indexes.
     /// 2. Replace the [state](LogBatch::state), atomically.
     /// 3. Remove the records that are not [kept](LogBatch::kept). A store may put this off, and
     ///    remove whole files later.
@@ -144,7 +144,7 @@ enum Answer {
 /// The bytes at which a read ends. An append carries as much by default.
 const READ_BYTES: u64 = 1 << 20;
 
-/// The most records in a read.
+/// The maximum number of records in a read.
 const READ_RECORDS: u64 = 8_192;
 
 impl LogOp {

@@ -30,7 +30,7 @@ pub(super) struct Tail {
     /// The boot that wrote the suspect, if its header is intact.
     pub(super) written_by: Option<BootNumber>,
     /// Offset after the suspect.
-    behind: u64,
+    following: u64,
     /// The suspect's bytes from `at` on, as they were read first.
     first_read: Bytes,
     /// Offset of the next bytes to examine.
@@ -51,7 +51,7 @@ pub(super) enum Says {
 impl Tail {
     /// A tail of which nothing was examined yet. `read` begins with the suspect.
     pub(super) fn new(start: u64, suspect: Suspect, read: &[u8]) -> Self {
-        let behind = match &suspect {
+        let following = match &suspect {
             Suspect::Payload(frame) => frame.offset + frame.len,
             Suspect::Identifiers(invalid) => {
                 invalid.end.unwrap_or(invalid.offset + SECTOR_BYTES as u64)
@@ -60,13 +60,13 @@ impl Tail {
         };
 
         let len =
-            usize::try_from(behind.saturating_sub(start)).unwrap_or(usize::MAX).min(read.len());
+            usize::try_from(following.saturating_sub(start)).unwrap_or(usize::MAX).min(read.len());
         let first_read = Bytes::copy_from_slice(&read[..len]);
         Self {
             suspect,
             is_followed: false,
             written_by: None,
-            behind,
+            following,
             first_read,
             at: start,
             end: start,
@@ -89,7 +89,7 @@ impl Tail {
         if let Some(last) = last {
             self.end = self.at + last as u64 + 1;
         }
-        let skipped = usize::try_from(self.behind.saturating_sub(self.at))
+        let skipped = usize::try_from(self.following.saturating_sub(self.at))
             .unwrap_or(usize::MAX)
             .min(bytes.len());
         self.is_followed = last.is_some() && self.is_followed_by(reader, &bytes[skipped..]);

@@ -9,14 +9,14 @@
 //!            a batch that fits: write and sync -> durable
 //!            |
 //! nothing ---+ one that does not: make a segment, seal the old one -> the batch
-//! under way  |
+//! in flight  |
 //!            + a small one, and what is reserved was never written there: zero ahead, sync -> the batch
 //!            |
 //!            + full segments without entries that count: remove them, sync the folder
 //! ```
 //!
 //! Not here: the choice of the next write (`log`), the bytes ([`super::format`]), the boot
-//! ([`super::recovery`]), a user's store in the place of the segments (`outside`).
+//! ([`super::recovery`]), a user's store in place of the segments (`outside`).
 
 mod audit;
 #[cfg(feature = "driver")]

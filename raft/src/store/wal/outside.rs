@@ -1,4 +1,4 @@
-//! The same stream of values, if a [`LogStore`](crate::store::log_store::LogStore) keeps it in the
+//! The same stream of values, if a [`LogStore`](crate::store::log_store::LogStore) keeps it in
 //! place of the segments.
 //!
 //! The store's operations are numbered with those of the disk. They wait here until the driver

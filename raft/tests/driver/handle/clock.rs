@@ -13,7 +13,7 @@ use tokio::sync::watch;
 use crate::handle::hosts::{LONG, hosts};
 use crate::kit::{HOUR, in_time, until};
 
-/// An environment whose clock is ahead by so many nanoseconds.
+/// An environment whose clock is ahead by this many nanoseconds.
 #[derive(Clone)]
 struct Ahead(Standard, watch::Sender<u64>);
 

@@ -1,4 +1,4 @@
-//! Operator errors of operators with real folders and sockets.
+//! Operator errors with real folders and sockets.
 //!
 //! Not here: the many cases of who is refused (`engine/identity`).
 

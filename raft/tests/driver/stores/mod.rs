@@ -1,4 +1,4 @@
-//! Other places than a real folder for a node's data: real servers on them, their contracts, and
+//! Alternatives to a real folder for a node's data: real servers on them, their contracts, and
 //! stores that fail.
 
 mod cluster;

@@ -225,7 +225,7 @@ fn an_identity_file_that_is_damaged_at_two_starts_in_a_row_is_no_slip() {
     }
 }
 
-/// A misdirected read or write shows one file in the place of the other.
+/// A misdirected read or write shows one file in place of the other.
 #[test]
 fn two_equal_identity_files_are_no_slip() {
     for (from, to) in [("identity-a", "identity-b"), ("identity-b", "identity-a")] {

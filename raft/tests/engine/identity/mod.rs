@@ -1,5 +1,5 @@
-//! A member is who it says it is: operator errors of operators and of disks lose no write. Messages
-//! and disks are moved by hand.
+//! A member is who it says it is: operator errors and disk faults lose no write. Messages and disks
+//! are moved by hand.
 
 mod bootstrap;
 mod digests;
@@ -66,7 +66,7 @@ impl Cluster {
             .filter(|at| !self.group.is_down[*at] && self.group.members[*at].halted.is_none())
     }
 
-    /// Lets so many milliseconds pass.
+    /// Lets this many milliseconds pass.
     fn pass(&mut self, ms: u64) {
         let end = self.group.members[0].boot.now.plus_ns(ms * MS);
         self.group.deliver();

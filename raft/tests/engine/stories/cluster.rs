@@ -28,7 +28,7 @@ pub struct Setup {
     pub elections: Elections,
     /// True if followers forward proposals.
     pub forward_proposals: bool,
-    /// The number of nodes that are no members at first. They have the highest numbers, and may
+    /// The number of nodes that are not members at first. They have the highest numbers, and may
     /// join later.
     pub non_members: u64,
     /// The mutant, if any.
@@ -79,7 +79,7 @@ pub enum Outcome {
     Ready(LogIndex),
     /// The node campaigns as requested.
     Campaigning,
-    /// Another node campaigns, because the leader has handed over to it.
+    /// Another node campaigns, because the leader has transferred leadership to it.
     HandedOver(NodeId),
     /// The leader keeps its leadership, because the other node did not take over in time.
     TooLate,

@@ -48,7 +48,7 @@ pub enum Event {
     Refused(NodeId, RequestId, RequestError),
     /// A membership change had no effect.
     ChangeRefused(NodeId, RequestId, ChangeError),
-    /// A leader has handed over, and the other node campaigns.
+    /// A leader has transferred leadership, and the other node campaigns.
     HandedOver(NodeId, RequestId, NodeId),
     /// A leader keeps its leadership.
     NotHandedOver(NodeId, RequestId, HandoverError),

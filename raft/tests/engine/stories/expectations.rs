@@ -7,7 +7,7 @@
 //! expect 1 log 1 1 4 | disk 1 1                       the entries by their terms
 //! expect 1 members 1 2 3, learners 4                 `1 4 5 and 1 2 3` for two sets of voters
 //! expect 1 held 2                                     messages that wait for node 1's disk
-//! expect 1->2 carries 3                               messages under way
+//! expect 1->2 carries 3                               messages in flight
 //! expect x at 2.3 | ready 3 | obeyed | refused | open   what became of request x
 //! expect x handed-over 2 | too-late | replaced | abandoned
 //! ```

@@ -18,7 +18,7 @@
 //! tick 1 | next                        node 1's timer fires; that of whoever is due first
 //! wait 150                             so many milliseconds pass; no timer fires
 //! deliver|drop|duplicate 1->2          the oldest message on a link; `#2` the second, `all`
-//! deliver|drop all                     everything that is under way now, in order
+//! deliver|drop all                     everything that is in flight now, in order
 //! durable 2 3 | durable all            everything that was written is durable
 //! durable 2 first 1                    only the oldest write
 //! settle | settle 1 2                  deliver and sync (among these) until all is quiet
@@ -38,9 +38,8 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use super::cluster::{Cluster, Setup};
-use super::commands;
 use super::event::Event;
-use super::render;
+use super::{commands, render};
 
 /// A story in progress.
 #[derive(Debug)]

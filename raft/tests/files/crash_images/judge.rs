@@ -12,7 +12,7 @@ use super::image::{Image, images, points};
 use super::life::{Act, Life, Mark, Record};
 use crate::draws::Draws;
 
-/// The most images per moment, and the most per moment of an image's own recovery.
+/// The maximum number of images per moment, and the most per moment of an image's own recovery.
 pub const IMAGES_MAX: usize = 300;
 const NESTED_IMAGES_MAX: usize = 3;
 

@@ -212,9 +212,9 @@ fn write_page(page: &mut ContentPage, at: usize, bytes: &[u8]) {
     if page.len() < at {
         page.resize(at, 0);
     }
-    let (over, behind) = bytes.split_at(bytes.len().min(page.len() - at));
+    let (over, following) = bytes.split_at(bytes.len().min(page.len() - at));
     page[at..at + over.len()].copy_from_slice(over);
-    page.extend_from_slice(behind);
+    page.extend_from_slice(following);
 }
 
 fn without_zeros(page: &ContentPage) -> &[u8] {

@@ -123,9 +123,9 @@ pub enum SlipKind {
     Backup,
     /// The folder is empty, and the settings let a log begin there.
     EmptyFolder,
-    /// A clone takes the place of the machine.
+    /// A clone replaces the machine.
     Clone,
-    /// The original takes the place of its clone.
+    /// The original replaces its clone.
     Original,
     /// The settings name other first members.
     FirstMembers,

@@ -52,7 +52,7 @@ impl Volume {
         self.content().disk.capacity_bytes = bytes;
     }
 
-    /// Leaves room for so many more bytes.
+    /// Leaves room for this many more bytes.
     #[doc(hidden)]
     pub fn fill(&self, free_bytes: u64) {
         let Content { disk, was_filled, .. } = &mut *self.content();

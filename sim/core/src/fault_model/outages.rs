@@ -26,7 +26,8 @@ const INTERVAL_NS_MIN: u64 = 1_000_000;
 /// longer. The rest is for elections that fail by chance.
 const ELECTION_TIMEOUTS: u64 = 15;
 
-/// The most messages per million that a healthy link loses, and the most that it holds back.
+/// The maximum number of messages per million that a healthy link loses, and the most that it holds
+/// back.
 const MISHAPS_PPM_MAX: u32 = 50_000;
 
 /// The longest outage in a scenario that states no bound.

@@ -86,9 +86,9 @@ pub(crate) fn witness_ahead<S: System>(cx: &Context<'_, S>) -> bool {
     )
 }
 
-/// The time that a member which was away needs for so many entries, if each append has one and they
-/// do not overlap. Without that member, the others may have continued as fast as they could. See
-/// [`Excuse::SlowCatchUp`].
+/// The time that a member which was away needs for this many entries, if each append has one and
+/// they do not overlap. Without that member, the others may have continued as fast as they could.
+/// See [`Excuse::SlowCatchUp`].
 pub(crate) fn catch_up_ns<S: System>(cx: &Context<'_, S>, entries: u64) -> u64 {
     let round_trip_ns =
         cx.plan.network.latency.high.0.saturating_mul(2).saturating_add(cx.plan.disk.fsync.high.0);

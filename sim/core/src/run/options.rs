@@ -7,8 +7,8 @@ use crate::arena::ArenaKind;
 pub struct Options {
     /// Turns checkers and marks on.
     pub checks: bool,
-    /// The most configurations that the linearizability checker may explore. The limit is lower if
-    /// more than 64 operations are in flight on one key.
+    /// The maximum number of configurations that the linearizability checker may explore. The limit
+    /// is lower if more than 64 operations are in flight on one key.
     pub search_max: u64,
     /// Keeps the clients' history as text, for
     /// [`Outcome::history`](super::finish::Outcome::history).

@@ -11,12 +11,10 @@ use crate::disk::DiskWeather;
 use crate::network::LinkWeather;
 use crate::plan::{self, Plan};
 use crate::scenario::{Nanos, Range};
-use crate::world::Settings;
-pub use {
-    crate::systems::engine::settings::driver, crate::systems::engine::settings::engine,
-    crate::systems::engine::settings::members, crate::systems::engine::settings::replicas,
-    crate::systems::engine::settings::uses_cluster_client,
+pub use crate::systems::engine::settings::{
+    driver, engine, members, replicas, uses_cluster_client,
 };
+use crate::world::Settings;
 
 /// Latency of a read from a simulated disk.
 const DISK_READ_NS: (u64, u64) = (20_000, 200_000);

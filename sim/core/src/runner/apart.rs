@@ -15,7 +15,7 @@ use crate::run::record::logs;
 /// The most wall time that a run may take.
 pub(super) const LIMIT: Duration = Duration::from_secs(120);
 
-/// A limit is waited for in so many parts. A process that was suspended, as by Ctrl-Z, then loses
+/// A limit is waited for in this many parts. A process that was suspended, as by Ctrl-Z, then loses
 /// only one of them.
 const PARTS: u32 = 120;
 

@@ -37,7 +37,8 @@ pub use crate::system::Facts;
 use crate::system::{Survey, System};
 use crate::world::{Observer, WorldEvent};
 
-/// The most events between a start and the end of a recovery. A recovery with more events hangs.
+/// The maximum number of events between a start and the end of a recovery. A recovery with more
+/// events hangs.
 const RECOVERY_EVENTS_MAX: u64 = 200_000;
 
 /// The way in which a node crashes at an operation.
@@ -188,7 +189,7 @@ pub fn walk<S: System>(
     Ok(walker.walk)
 }
 
-/// An earlier crash of a branch, after so many events.
+/// An earlier crash of a branch, after this many events.
 type Crashed = (u64, Point);
 
 /// A moment of a run, from which branches begin.

@@ -76,7 +76,7 @@ pub fn compare<S: System>(
     }
 }
 
-/// The most lines that one run may be ahead of the other.
+/// The maximum number of lines that one run may be ahead of the other.
 const BACKLOG: usize = 1024;
 
 /// An event in words: its number, its time, its line.

@@ -311,7 +311,7 @@ impl Attempt {
 struct Moments {
     /// The time of a wrong answer to a client.
     wrong_at_ns: Option<u64>,
-    /// Each mark of `never`, after the time at which it was reached if it was.
+    /// Each mark of `never`, with the time at which it was reached if it was.
     excluded: Vec<(u64, Mark)>,
 }
 

@@ -189,7 +189,7 @@ pub fn against(expect: &Expect, did: Did<'_>) -> Option<Failure> {
             });
         }
         (Did::Nothing, _) => ("a run that passed".to_owned(), missed(expect)),
-        (Did::Unavailable, _) => ("a run without a core".to_owned(), missed(expect)),
+        (Did::Unavailable, _) => ("a run without a healthy quorum".to_owned(), missed(expect)),
         (Did::Violated(violation), Expect::Stalls) => {
             (format!("a violation of {violation}"), missed(expect))
         }
@@ -258,7 +258,7 @@ fn wanted(end: &Expect) -> String {
         Expect::ServesWithin(bound) => format!("a pass with answers within {bound}"),
         Expect::Stalls => "a stall".to_owned(),
         Expect::Progresses => "progress".to_owned(),
-        Expect::Unavailable => "a run without a core".to_owned(),
+        Expect::Unavailable => "a run without a healthy quorum".to_owned(),
         Expect::AnyOf(ends) => ends.iter().map(wanted).collect::<Vec<_>>().join(" or "),
         _ => unreachable!("clippy demands an arm for each variant"),
     }

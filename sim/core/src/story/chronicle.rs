@@ -26,10 +26,10 @@ use crate::scenario::Nanos;
 use crate::system::{Cause, Described, Gist};
 use crate::world::{Nodes, Observer, WorldEvent};
 
-/// The most events of a chronicle.
+/// The maximum number of events of a chronicle.
 const EVENTS_MAX: usize = 120_000;
 
-/// The most characters of an event.
+/// The maximum number of characters of an event.
 const TEXT_MAX: usize = 240;
 
 /// The same for a line of a state.
@@ -38,7 +38,7 @@ const STATE_MAX: usize = 2_000;
 /// A shorter id could be a part of any other number.
 const DRAWN_ID_MIN: u64 = 1_000_000;
 
-/// A message is late after so many times the longest usual latency.
+/// A message is late after this many times the longest usual latency.
 const LATE_FACTOR: u64 = 3;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -7,7 +7,7 @@ use squall_raft::process::{DiskOp, FileName};
 
 use crate::disk::{PowerLoss, Stamp, WriteFate};
 
-/// The most files of which a power loss names an operation.
+/// The maximum number of files of which a power loss names an operation.
 const FILES_MAX: usize = 3;
 
 /// The operations of one disk since its last power loss.

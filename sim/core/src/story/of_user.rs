@@ -21,14 +21,14 @@ const PRINTED: u32 = 118;
 const BESIDE_BLAMED: u32 = 94;
 const BESIDE_NS: u64 = 200_000_000;
 
-/// A file that is written again and again keeps a value. Of alike events with a value, so many
+/// A file that is written again and again keeps a value. Of alike events with a value, this many
 /// first and last ones count.
 const ALIKE_MAX: usize = 2;
 
-/// The last so many faults and crashes after the first blamed value are always told.
+/// The last this many faults and crashes after the first blamed value are always told.
 const FAULTS_MAX: usize = 6;
 
-/// So many disk operations before and after a lost write show where its sync is missing.
+/// This many disk operations before and after a lost write show where its sync is missing.
 const BESIDE_LOSS: usize = 2;
 
 impl Chronicle {

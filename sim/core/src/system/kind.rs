@@ -45,7 +45,8 @@ impl SystemKind {
     /// Its row of the table.
     #[must_use]
     pub fn row(self) -> KindRow {
-        use {Capability as C, Property as P};
+        use Capability as C;
+        use Property as P;
 
         let of_any =
             &[P::StateMachineSafety, P::Recoverability, P::Linearizability, P::Liveness][..];

@@ -58,7 +58,7 @@ pub type ReplyOf<S> = <<S as System>::Process as Process>::Reply;
 /// An observer of a system's events, beside the run's own.
 pub type Watcher<'a, S> = dyn Observer<<S as System>::Process> + 'a;
 
-/// An operation in a model's words, after its key.
+/// An operation in a model's words, with its key.
 pub fn words_of<M: Model>(model: &M, input: &M::Input, output: Option<&M::Output>) -> String {
     let (key, what) =
         (model.describe_key(&model.partition_key(input)), model.describe(input, output));

@@ -6,7 +6,7 @@
 
 use std::fmt;
 
-/// The most characters of a template.
+/// The maximum number of characters of a template.
 const LENGTH_MAX: usize = 200;
 
 /// The first line of a message, with `_` for each number, hash, list and quoted name. Brackets with
@@ -32,14 +32,14 @@ fn masked(message: &str) -> String {
     let mut rest = message.lines().next().unwrap_or_default();
     let mut out = String::new();
     while let Some(first) = rest.chars().next() {
-        let (part, behind) = rest.split_at(length(rest, first));
+        let (part, following) = rest.split_at(length(rest, first));
         match first {
             '(' if is_detail(part) => out.truncate(out.trim_end().len()),
             '[' | '"' | '`' => out.push('_'),
             _ if is_detail(part) => out.push('_'),
             _ => out.push_str(part),
         }
-        rest = behind;
+        rest = following;
     }
     out.chars().take(LENGTH_MAX).collect()
 }

@@ -343,8 +343,8 @@ pub enum WorldEvent<'a, P: Process> {
         /// closed connection ends.
         in_flight: u64,
     },
-    /// The weather of a directed link changed, or its [faults](crate::network::LinkFaults). Later
-    /// events show their effects.
+    /// The conditions of a directed link changed, or its [faults](crate::network::LinkFaults).
+    /// Later events show their effects.
     LinkWeatherSet {
         /// The sending end.
         from: NodeId,
@@ -353,7 +353,7 @@ pub enum WorldEvent<'a, P: Process> {
         /// The new weather.
         weather: LinkWeather,
     },
-    /// The weather of all links of a client changed.
+    /// The conditions of all links of a client changed.
     ClientWeatherSet {
         /// The client.
         client: ClientId,

@@ -25,11 +25,11 @@ use crate::network::LinkWeather;
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Settings {
-    /// The weather of every link between nodes.
+    /// The conditions of every link between nodes.
     pub links: LinkWeather,
-    /// The weather of every link between a client and a node.
+    /// The conditions of every link between a client and a node.
     pub client_links: LinkWeather,
-    /// The weather of every disk.
+    /// The conditions of every disk.
     pub disks: DiskWeather,
     /// The number of clients. They are numbered from 0.
     pub clients: u32,

@@ -36,7 +36,7 @@ pub struct Part {
 pub enum Message {
     /// The primary is alive.
     Beat(u64),
-    /// A backup has so many entries of this view on its disk. `None` asks for the whole log.
+    /// A backup has this many entries of this view on its disk. `None` asks for the whole log.
     Has(u64, Option<usize>),
     /// The primary sends entries that a backup lacks.
     Ship(Part),

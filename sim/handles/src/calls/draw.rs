@@ -113,7 +113,7 @@ impl Sampler {
 /// calls, are off in most runs.
 #[derive(Clone, Copy)]
 pub struct Swarm {
-    /// One of so many planned operations is followed by a further call.
+    /// One in this many planned operations is followed by a further call.
     pub rarity: u64,
     pub has_bursts: bool,
     has_elections: bool,

@@ -24,7 +24,7 @@ pub enum Balancing {
     PrefersLocal,
 }
 
-/// With [`Balancing::PrefersLocal`], one of so many connections goes to any backend.
+/// With [`Balancing::PrefersLocal`], one of this many connections goes to any backend.
 const REMOTE_ONE_IN: u64 = 4;
 
 enum Entry {

@@ -25,7 +25,7 @@ use crate::scenario::Defect;
 /// The time since 1970 at the beginning of a run. Faults of clocks do not reach the wall clock.
 const WALL_CLOCK_BEGINS: Duration = Duration::from_secs(1_800_000_000);
 
-/// One of so many pieces of work waits for its thread. Each wait costs an event of the world.
+/// One in this many pieces of work waits for its thread. Each wait costs an event of the world.
 const LATE_WORK_ONE_IN: u64 = 16;
 
 /// The longest such wait.

@@ -11,10 +11,7 @@ use squall_raft::process::{Label, Lane, MessageLabel};
 use squall_raft::server::codec::{Incoming, Limits, Receiver};
 
 use super::stream::End;
-use {
-    crate::systems::engine::words::Answered, crate::systems::engine::words::Payloads,
-    crate::systems::engine::words::Requested,
-};
+use crate::systems::engine::words::{Answered, Payloads, Requested};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {

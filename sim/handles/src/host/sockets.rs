@@ -21,7 +21,7 @@ use super::{Host, MS, Out, lock};
 /// The least time until a packet that has not arrived is sent again. It doubles with each attempt.
 const RETRANSMIT_NS: u64 = 40 * MS;
 
-/// The longest such time is so many times the first. A closed end gives up there.
+/// The longest such time is this many times the first. A closed end gives up there.
 const RETRANSMIT_FACTOR_MAX: u64 = 8;
 
 /// The latency between two ends on one machine.

@@ -8,7 +8,8 @@ use std::io::{self, Read, Write};
 use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 
 use bytes::Bytes;
 use squall_raft::server::files::PeersPlace;
@@ -72,7 +73,7 @@ impl Store {
         position(self.host.draw(Draw::Disk), count)
     }
 
-    /// All of so many items, or at least one of them.
+    /// All of this many items, or at least one of them.
     fn some_of(&self, count: usize) -> usize {
         (self.below(2 * count + 1) + 1).min(count)
     }

@@ -10,7 +10,8 @@ use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::io::{self, ErrorKind};
 use std::pin::Pin;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
 
@@ -22,13 +23,13 @@ use super::packet::{Kind, Packet};
 use super::sockets::FREE_PORTS;
 use super::{Draw, Host, MS, Queued, lock, position};
 
-/// The most bytes that are written and not read.
+/// The maximum number of bytes that are written and not read.
 const WINDOW_BYTES: usize = 256 << 10;
 
 /// Small packets share allocations of this size.
 const CHUNK_BYTES: usize = 1 << 10;
 
-/// One of so many reads returns only a part of the available bytes.
+/// One in this many reads returns only a part of the available bytes.
 const SHORT_READ_ONE_IN: u64 = 32;
 
 /// The time until a dial fails if no machine has the address: at a router, or after the attempts of

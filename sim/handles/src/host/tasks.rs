@@ -17,7 +17,7 @@ use squall_raft::server::env;
 
 use super::{Draw, Host, NEVER, count, lock, position};
 
-/// The most polls at one instant. Tasks that need more are taken for a busy loop.
+/// The maximum number of polls at one instant. Tasks that need more are taken for a busy loop.
 const POLLS_MAX: u32 = 1_000_000;
 
 /// The tasks in one word of the set of ready ones.

@@ -22,11 +22,16 @@ use crate::disk::Disk;
 use crate::fault_model::calm::{recent_fault, recent_fault_despite, silent_member};
 use crate::scenario::{Family, Join, Mark, Nanos, What};
 
-/// The times within which a restart returns after it has read its log, an impostor halts, and a
-/// removed member stops. The last one asks its peers each second, after 3 s without a leader. Two
-/// longest election timeouts are added to each.
+// Two longest election timeouts are added to each of these time limits.
+
+/// A restart returns as soon as it has read its log.
 const RESTART_NS: u64 = 0;
+
+/// An impostor halts at its first handshake with a member.
 const IMPOSTOR_NS: u64 = SECOND_NS;
+
+/// A removed member asks its peers each second, after 3 s without a leader. The rest is for failed
+/// attempts.
 const REMOVED_NS: u64 = 8 * SECOND_NS;
 
 pub(super) fn fail(cx: &mut Cx<'_>, check: &str, message: String) {
@@ -170,13 +175,15 @@ impl Operator {
                 );
             }
             Kind::Joining => {
-                let is_first = self.site.hosts <= self.site.wanted().len() as u64
+                // Only the voters of a new cluster with a common list wait for each other.
+                let is_new_cluster = self.generation == 0
+                    && self.site.hosts <= self.site.wanted().len() as u64
                     && self.changes.touched.is_empty();
-                let waits = is_first
-                    && self.generation == 0
+                let must_wait = is_new_cluster
                     && place == Place::Voter
                     && self.site.settings.join != Join::Seed;
-                if waits && 2 * self.changes.voters_max.max(1) <= self.site.voters().len() {
+                let has_majority = 2 * self.changes.voters_max.max(1) > self.site.voters().len();
+                if must_wait && !has_majority {
                     fail(
                         cx,
                         "starts",

@@ -165,7 +165,7 @@ impl Operator {
     }
 
     /// Follows the committed members, applies the remedies of the manual, and makes the copies that
-    /// slips need.
+    /// operator errors need.
     pub(super) fn tend_folders(&mut self, cx: &mut Cx<'_>) {
         if !matches!(self.stage, Stage::Idle) {
             return;

@@ -313,7 +313,7 @@ impl Operator {
         }
     }
 
-    /// Puts a new machine in the place of one that is down.
+    /// Puts a new machine in place of one that is down.
     fn replace(&mut self, cx: &mut Cx<'_>, machine: u64, is_manual: bool) {
         let place = self.site.slot(machine).place;
         // Without a full list, a join waits 10 s for the old voter. Most operators do not.

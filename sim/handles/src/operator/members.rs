@@ -28,11 +28,11 @@ pub(super) struct Changes {
     pub removed: Vec<NodeId>,
     /// The members whose machines were switched off without a removal.
     pub abandoned: Vec<NodeId>,
-    /// The most voters that a leader has named.
+    /// The maximum number of voters that a leader has named.
     pub voters_max: usize,
     /// The machine that makes the first call of the present job, if its fault names one.
     pub asked: Option<u64>,
-    /// True if the present job calls `change` in the place of the special methods.
+    /// True if the present job calls `change` in place of the special methods.
     pub is_general: bool,
     open: Option<Open>,
 }

@@ -94,7 +94,7 @@ struct Machine {
     other_folders: OtherFolders,
     /// The operator starts it at this time, and keeps it down until then.
     held_until_ns: Option<u64>,
-    /// True from an admin request to shut down until a process has obeyed.
+    /// True from an admin request to shut down until a process has done so.
     is_told_to_stop: bool,
     /// The term that it led at that admin request. A candidate may still win while it shuts down.
     led_term: Option<u64>,

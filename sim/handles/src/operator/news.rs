@@ -20,7 +20,7 @@ pub(super) enum News {
     TookSnapshot(LogId),
     Serves,
     BackedUp(Arc<calls::Return>),
-    /// A backup was refused after so many nanoseconds.
+    /// A backup was refused after this many nanoseconds.
     BackupRefused(u64),
     /// It hears a start of this member from now on.
     Admits(NodeId),
@@ -33,7 +33,7 @@ pub(super) enum News {
 #[derive(Clone, Default)]
 pub(crate) struct Inbox {
     pub(super) news: Vec<(u64, News)>,
-    /// The last committed members of the main cluster, after the index of their entry.
+    /// The last committed members of the main cluster, with the index of their entry.
     pub(super) committed: Option<(u64, Configuration)>,
 }
 

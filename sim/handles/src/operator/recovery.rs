@@ -111,8 +111,8 @@ impl Operator {
         }
     }
 
-    /// Copies must stop whenever they meet. Other rivals are refused only if they meet at their
-    /// start.
+    /// Copies must stop whenever they meet. Other second copies are refused only if they meet at
+    /// their start.
     fn have_copies_met(&self, cx: &mut Cx<'_>, span_ns: u64, are_copies: bool) -> bool {
         let running = Vec::from_iter(self.site.all().filter(|machine| {
             cx.judge.roster.seat(*machine).leads

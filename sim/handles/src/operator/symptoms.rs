@@ -73,7 +73,7 @@ pub(super) struct Chart {
     pub tend_resumed_ns: Option<u64>,
     /// True if it has started without its state.
     pub has_lost_state: bool,
-    /// True if its database takes the place of snapshots.
+    /// True if its database replaces snapshots.
     pub is_light: bool,
     pub panicked_at: Option<LogIndex>,
     /// The time at which it has last applied an entry.
@@ -90,7 +90,7 @@ pub(super) struct Chart {
 #[derive(Clone)]
 pub(crate) struct Health {
     pub(super) charts: Vec<Chart>,
-    /// The present defects, each after the place of its fault.
+    /// The present defects, each with the place of its fault.
     defects: Vec<(u32, (NodeId, Defect))>,
 }
 

@@ -12,13 +12,12 @@ use squall_checkers::format::jsonl;
 use squall_checkers::history::{History, Operation, Outcome};
 use squall_checkers::model::kv::{Input, Kv as KvModel, Output};
 use squall_checkers::violation::Property;
-use squall_raft::LogIndex;
 use squall_raft::applier::erased::AnyMachine;
 use squall_raft::applier::snapshot::Restoring;
 use squall_raft::config::Limits;
 use squall_raft::server::handle::Replicated;
 use squall_raft::store::snapshot::{Records, SnapshotHeader};
-use squall_raft::{Applying, BuildError, Raft};
+use squall_raft::{Applying, BuildError, LogIndex, Raft};
 
 use self::machine::{Answer, Brief, State, Store};
 pub use self::machine::{Command, Odd, Verb, long_bytes};
@@ -54,7 +53,7 @@ pub const PANIC: &str = "this program has a defect";
 /// The defects that a command leaves in the state. The first one hides the second.
 pub const FLAWS: [Defect; 2] = [Defect::Unreadable, Defect::Diverges];
 
-/// The command that a program with a defect carries out in the place of the right one.
+/// The command that a program with a defect carries out in place of the right one.
 pub fn spoil(env: &Sim, at: &Applying, command: &[u8]) -> Option<Bytes> {
     if env.has(Defect::Panics) {
         Symptom::Panics(at.index).send(env);

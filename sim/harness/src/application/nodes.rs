@@ -18,7 +18,7 @@ const DEPLOY: &str = "handles";
 const COMMON_MARKS: [Mark; 4] =
     [Mark::LeaderChanged, Mark::LeaderKilled, Mark::SnapshotTaken, Mark::LogPurged];
 
-/// A new cluster on a calm network has its voters after so many of its longest election timeouts.
+/// A new cluster on a calm network has its voters after this many of its longest election timeouts.
 const BOOTSTRAP_TIMEOUTS: u64 = 3;
 
 /// The random stream for the times of an upgrade. No client has it.

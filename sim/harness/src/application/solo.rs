@@ -30,7 +30,7 @@ impl<'a> Solo<'a> {
         }
     }
 
-    /// Sends a command as a client would. Returns `None` if the text is no command.
+    /// Sends a command as a client would. Returns `None` if the text is not a command.
     pub fn send(&mut self, command: &str, at: &Applying) -> Option<String> {
         let (bytes, is_query) =
             self.guard.attempt("in `query`", || self.code.encode(command)).ok()?.ok()?;

@@ -127,7 +127,7 @@ pub trait Code: Send + Sync {
     fn fresh(&self) -> Box<dyn Judge + '_>;
 }
 
-/// A broken rule, after its name if it has one.
+/// A broken rule, with its name if it has one.
 type Breach = (Option<String>, Broken);
 
 /// A state machine with the user's model, checks, invariants and marks.

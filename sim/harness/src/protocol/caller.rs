@@ -26,7 +26,7 @@ use crate::run::sight::position;
 use crate::runner::panics;
 use crate::system::{Asked, Begin, Caller, Next, Turn};
 
-/// An answer, after the id of its node.
+/// An answer, with the id of its node.
 type Answered = Option<(u64, Value)>;
 
 /// The knowledge of one client.

@@ -179,7 +179,7 @@ pub enum Asking {
     /// A read that any node should answer.
     Any(Request),
     Own(OwnRequest),
-    /// An admin request, after the place of its fault in the plan.
+    /// An admin request, with the place of its fault in the plan.
     Order(u32, Order),
 }
 
@@ -196,7 +196,7 @@ pub enum Reply {
 /// A report of a node about itself.
 #[derive(Clone, Debug)]
 pub enum Report {
-    /// It has read its journal, which has so many records.
+    /// It has read its journal, which has this many records.
     Started(usize),
     /// It has this role in this epoch.
     Role(RoleKind, u64),

@@ -168,7 +168,7 @@ impl<'a, P: Protocol> Io<'a, P> {
     /// effect.
     ///
     /// # Panics
-    /// If `leader` is no node.
+    /// If `leader` is not a node.
     #[track_caller]
     pub fn redirect(&mut self, id: Id, mut leader: Option<u64>) {
         if let Some(leader) = &mut leader {
@@ -194,7 +194,7 @@ impl<'a, P: Protocol> Io<'a, P> {
         self.context.wishes.push(Wish::Report(Report::Role(RoleKind::Follower, epoch)));
     }
 
-    /// The reports of a Raft. They take the place of [`Self::leads`] and [`Self::follows`].
+    /// The reports of a Raft. They replace [`Self::leads`] and [`Self::follows`].
     ///
     /// # Panics
     /// If [`Protocol::RAFT`] is not set.

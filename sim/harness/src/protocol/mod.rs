@@ -37,6 +37,43 @@ pub use crate::scenario::Capability;
 ///
 /// A node need not be `Clone`. Its `Debug` text is its state in `replay --state-at` and in failures
 /// of progress.
+///
+/// # Example
+///
+/// Node 1 serves alone, and answers a request only when it is durable. `protocol::main` and
+/// `protocol::Storm` make a test target of such a type.
+///
+/// ```
+/// # use squall_harness as squall_sim;
+/// use squall_sim::protocol::{Io, Protocol, Request, Store};
+///
+/// #[derive(Debug)]
+/// struct Single(Store);
+///
+/// impl Protocol for Single {
+///     type Message = ();
+///     type Record = Request;
+///
+///     fn start(journal: Vec<Request>, _: &mut Io<'_, Self>) -> Self {
+///         let mut store = Store::default();
+///         for request in &journal {
+///             store.apply(&request.operation);
+///         }
+///         Self(store)
+///     }
+///
+///     fn request(&mut self, request: Request, io: &mut Io<'_, Self>) {
+///         match io.me() {
+///             1 => io.write(&request),
+///             _ => io.redirect(request.id, Some(1)),
+///         }
+///     }
+///
+///     fn written(&mut self, request: Request, io: &mut Io<'_, Self>) {
+///         io.answer(request.id, self.0.apply(&request.operation));
+///     }
+/// }
+/// ```
 #[expect(unused_variables, reason = "the names of the arguments describe them")]
 pub trait Protocol: Debug + Sized + 'static {
     /// A message between nodes. Traces show its `Debug` text, and the trace hash covers that text.
@@ -83,7 +120,7 @@ pub trait Protocol: Debug + Sized + 'static {
     /// [written](Self::written) are among them, and later ones may be.
     fn start(records: Vec<Self::Record>, io: &mut Io<'_, Self>) -> Self;
 
-    /// Takes a client's key-value request. It may be answered in any later call. A protocol that
+    /// Handles a client's key-value request. It may be answered in any later call. A protocol that
     /// [`Serves`] its own gets none.
     fn request(&mut self, request: Request, io: &mut Io<'_, Self>) {
         io.fail(
@@ -92,7 +129,7 @@ pub trait Protocol: Debug + Sized + 'static {
         );
     }
 
-    /// Takes a message from another node.
+    /// Handles a message from another node.
     fn message(&mut self, from: u64, message: Self::Message, io: &mut Io<'_, Self>) {}
 
     /// Called at the time that was last given to [`Io::wake_after`].
@@ -101,7 +138,7 @@ pub trait Protocol: Debug + Sized + 'static {
     /// Called for each record of [`Io::write`] when it is durable, in their order.
     fn written(&mut self, record: Self::Record, io: &mut Io<'_, Self>) {}
 
-    /// Takes an operator's request, and returns whether it has begun to carry it out. Only a
+    /// Handles an admin request, and returns whether it has begun to carry it out. Only a
     /// [Raft](Self::RAFT) gets admin requests.
     fn order(&mut self, order: Order, io: &mut Io<'_, Self>) -> bool {
         false
@@ -118,7 +155,7 @@ pub trait Protocol: Debug + Sized + 'static {
         None
     }
 
-    /// Checks a rule over all nodes that run, each after its id. It is called after each event.
+    /// Checks a rule over all nodes that run, each with its id. It is called after each event.
     ///
     /// # Errors
     /// A sentence that says what is wrong. The run then fails.

@@ -28,7 +28,7 @@ use crate::plan::Plan;
 use crate::run::sight::position;
 use crate::system::{Described, Gist, View};
 
-/// The most characters of a message or a state in a line of text.
+/// The maximum number of characters of a message or a state in a line of text.
 const SHOWN_MAX: usize = 300;
 
 /// The settings of a node.

@@ -25,7 +25,7 @@ pub trait Serves: Protocol {
     /// An answer to a request. Traces show its `Debug` text, and the trace hash covers that text.
     type Answer: Clone + Debug + 'static;
 
-    /// Takes a client's request. [`Io::reply`] answers it, in this call or a later one.
+    /// Handles a client's request. [`Io::reply`] answers it, in this call or a later one.
     fn serve(&mut self, id: Id, request: Self::Request, io: &mut Io<'_, Self>);
 
     /// Returns whether a request changes nothing. A client repeats such a request if it gets no

@@ -363,7 +363,7 @@ impl Hooks<Self> for OwnProtocol {
 
 type Look<'a> = dyn FnMut(&[(u64, &dyn Running)]) + 'a;
 
-/// Lends all running nodes whose numbers are chosen, each after its id.
+/// Lends all running nodes whose numbers are chosen, each with its id.
 pub(super) fn with_nodes(
     cx: &Context<'_, OwnProtocol>,
     is_chosen: &dyn Fn(u64) -> bool,
@@ -395,7 +395,7 @@ fn collect_nodes(
     }
 }
 
-/// The first answer that the clients of a healed cluster lack, in words, after its demand if any
+/// The first answer that the clients of a healed cluster lack, in words, with its demand if any
 /// cluster has that one.
 fn missing_answer(cx: &Context<'_, OwnProtocol>) -> Option<(Option<Demand>, String)> {
     if let Some(kind) = unserved(cx) {

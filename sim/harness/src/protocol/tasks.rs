@@ -1,8 +1,8 @@
 //! A deterministic executor for a node that is written with `async`.
 //!
 //! The node keeps its [`Tasks`], and calls [`Tasks::run`] at the end of each method of
-//! [`Protocol`]. Inside a task, the functions of this module take the place of a runtime. They
-//! panic anywhere else.
+//! [`Protocol`]. Inside a task, the functions of this module replace a runtime. They panic anywhere
+//! else.
 //!
 //! The seed picks the next one of the tasks that are ready, whatever the order in which they were
 //! woken. Sleeps end one at a time, and only while no task is ready. So a `select!` of a sleep and
@@ -51,7 +51,7 @@ use std::time::Duration;
 use super::erased::Context;
 use super::{Io, Protocol};
 
-/// The most polls in one call. Tasks that need more are taken for a busy loop.
+/// The maximum number of polls in one call. Tasks that need more are taken for a busy loop.
 const POLLS_MAX: u32 = 1_000_000;
 
 thread_local! {

@@ -23,8 +23,7 @@ use squall_raft::hash_encoding::Sink as _;
 pub use self::value::Value;
 use crate::entropy::v1::Fold;
 pub use crate::scenario::engine::{DrawnEngine as Engine, DrawnLimits as Limits};
-use crate::scenario::given;
-use crate::scenario::{Event, Expect, Mark, Nanos, Range, Target, What, Whose};
+use crate::scenario::{Event, Expect, Mark, Nanos, Range, Target, What, Whose, given};
 
 /// All decisions that a seed makes before a run begins.
 ///
@@ -59,9 +58,9 @@ pub struct Plan {
     /// Each node's priority in elections; empty if all have the highest.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub priorities: Vec<u64>,
-    /// The weather of all links.
+    /// The conditions of all links.
     pub network: Network,
-    /// The weather of all disks.
+    /// The conditions of all disks.
     pub disk: Disk,
     /// Clocks with an offset or a wrong rate, by node.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -82,7 +81,7 @@ pub struct Plan {
     pub expect: Expect,
 }
 
-/// The weather of all links; each message draws from the ranges.
+/// The conditions of all links; each message draws from the ranges.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Network {
@@ -98,7 +97,7 @@ pub struct Network {
     pub reorder_delay: Range<Nanos>,
 }
 
-/// The weather of all disks; each operation draws from the ranges.
+/// The conditions of all disks; each operation draws from the ranges.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Disk {
@@ -242,7 +241,7 @@ pub enum Ends {
 pub struct Client {
     /// Its number, which also selects its random stream.
     pub id: u64,
-    /// The start of its think times.
+    /// The moment from which each think time counts.
     pub pace: Pace,
     /// The time that it waits for an answer before it tries again.
     pub timeout: Nanos,
@@ -253,7 +252,7 @@ pub struct Client {
     pub operations: Vec<Operation>,
 }
 
-/// The start of a think time.
+/// The moment from which a think time counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Pace {

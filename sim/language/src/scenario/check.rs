@@ -18,13 +18,13 @@ pub const OLDER_RELEASES: usize = 6;
 /// The most exceeds the writes of any run.
 pub const SEGMENT_BYTES: (u64, u64) = (2_048, 64 << 20);
 
-/// The most bytes that the engine zeroes at once ahead of its log.
+/// The maximum number of bytes that the engine zeroes at once ahead of its log.
 pub use squall_raft::config::{PIECE_BYTES_MAX, PIECE_BYTES_MIN, ZERO_AHEAD_BYTES_MAX};
 
-/// The most messages that wait for one peer, in each of the driver's lanes. It is small, so that
-/// queues fill up whenever a peer is dead.
+/// The maximum number of messages that wait for one peer, in each of the driver's lanes. It is
+/// small, so that queues fill up whenever a peer is dead.
 pub const PEER_MESSAGES_MAX: u64 = 64;
-/// The most requests that the driver hands to its node together.
+/// The maximum number of requests that the driver hands to its node together.
 pub const BATCH_REQUESTS_MAX: u64 = 256;
 /// The largest cluster.
 pub const NODES_MAX: u64 = 7;
@@ -44,7 +44,7 @@ pub const MILLION: u32 = 1_000_000;
 /// The engine's highest priority.
 pub const PRIORITY_MAX: u64 = 3;
 
-/// The most entries between two snapshots, and the most that stay behind one.
+/// The maximum number of entries between two snapshots, and the most that stay behind one.
 pub const SNAPSHOT_ENTRIES_MAX: u64 = 1 << 20;
 
 /// The most payload bytes between two snapshots.

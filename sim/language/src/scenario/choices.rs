@@ -2,8 +2,8 @@
 //! any range.
 //!
 //! Sets are replaced in the text, before it is parsed. While nothing is picked, the range from the
-//! least to the greatest value takes the place of a set. Rules for ranges therefore apply to sets
-//! as well. Replacements keep lines and columns, so that errors point to the right places.
+//! least to the greatest value replaces a set. Rules for ranges therefore apply to sets as well.
+//! Replacements keep lines and columns, so that errors point to the right places.
 //!
 //! Not here: the draw ([`crate::plan`]).
 
@@ -11,17 +11,17 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::Scenario;
 use super::error::{ScenarioError, without_bom};
 use super::nanos::Nanos;
 use super::text::{Kind, Text, Token, blank};
-use super::{general, lists};
+use super::{Scenario, general, lists};
 use crate::erased::Erased;
 
 /// The name of a set in files.
 const NAME: &str = "OneOf";
 
-/// The most values of a set. There is a limit because reading a file tries each of them.
+/// The maximum number of values of a set. There is a limit because reading a file tries each of
+/// them.
 pub const CHOICES_MAX: usize = 64;
 
 /// The expectation of fields that accept no range.
@@ -32,7 +32,7 @@ const NO_RANGE: &str = "a single value: only where a range may stand, there may 
 pub struct Choices {
     text: String,
     sets: Vec<Set>,
-    /// The scenario as it was read, with ranges in the place of its sets.
+    /// The scenario as it was read, with ranges in place of its sets.
     read: Option<Box<Scenario>>,
 }
 
@@ -123,9 +123,9 @@ impl Choices {
     fn settled(&self, mut pick: impl FnMut(&Set) -> usize) -> String {
         self.replaced(|set| {
             let (from, to) = set.options[pick(set)];
-            let [before, picked, behind] =
+            let [before, picked, following] =
                 [&self.text[set.start..from], &self.text[from..to], &self.text[to..set.end]];
-            [&blank(before), picked, &blank(behind)].concat()
+            [&blank(before), picked, &blank(following)].concat()
         })
     }
 

@@ -357,7 +357,7 @@ settings! {
         set(_config): { let _of_the_clients = cluster_clients; };
     }
 
-    /// The most bytes that a start or a repair reads from the log at once.
+    /// The maximum number of bytes that a start or a repair reads from the log at once.
     piece_bytes {
         said: Range<u64> = Range { low: 2 << 10, high: 64 << 10 }, [];
         drawn: u64, [default = "large_pieces", skip_serializing_if = "are_large_pieces"];

@@ -69,7 +69,7 @@ pub(super) fn anywhere(text: &Text<'_>, token: Token) -> Option<String> {
     }
 }
 
-/// The correct form of a value in the place of a name.
+/// The correct form of a value in place of a name.
 pub(super) fn for_name(text: &Text<'_>, token: Token) -> Option<String> {
     let at = text.tokens().partition_point(|other| other.start < token.start);
     let wants = text.says(*text.tokens().get(at.checked_sub(2)?)?);

@@ -7,7 +7,6 @@ use std::fmt;
 
 use squall_checkers::printable::{counted, printable};
 
-use super::choices;
 use super::error::ScenarioError;
 use super::fault::{What, When};
 use super::marks::Mark;
@@ -15,7 +14,7 @@ use super::nanos::Nanos;
 use super::path::{Invalid, Path};
 use super::schema::{Expect, Kv, Load, Scenario};
 use super::text::Text;
-use super::validate;
+use super::{choices, validate};
 use crate::extras::ScenarioExtras;
 
 /// The severity of a finding.
@@ -50,7 +49,7 @@ impl fmt::Display for Finding {
     }
 }
 
-/// The most errors and the most warnings that are shown.
+/// The maximum number of errors and the most warnings that are shown.
 const FINDINGS_MAX: usize = 100;
 /// The least number of words of a story.
 const STORY_WORDS_MIN: usize = 2;

@@ -194,9 +194,9 @@ marks! {
     FaultSuppressedByAtlas = "fault_suppressed_by_atlas":
         "The atlas forbade a disk fault that no cluster survives.",
     CoreSmallerThanCluster = "core_smaller_than_cluster":
-        "Permanent faults or damaged disks left some nodes outside the core.",
+        "Permanent faults or damaged disks left some nodes outside the healthy quorum.",
     LeaderOutsideCore = "leader_outside_core":
-        "A node outside the core led at the end of the safety phase.",
+        "A node outside the healthy quorum led at the end of the safety phase.",
     DamagedTailRemoved = "damaged_tail_removed":
         "An elected candidate removed a damaged entry that a quorum lacks.",
     OrderRefused = "order_refused": "A node refused an admin request, or had nothing to do for it.",

@@ -49,10 +49,10 @@ pub struct Scenario {
     pub engine: Engine,
     /// Groups of clients.
     pub clients: Vec<Kv>,
-    /// The weather of all links: latency, loss, duplicates and reordering.
+    /// The conditions of all links: latency, loss, duplicates and reordering.
     #[serde(default)]
     pub network: Network,
-    /// The weather of all disks: latencies.
+    /// The conditions of all disks: latencies.
     #[serde(default)]
     pub disk: Disk,
     /// Clocks with an offset or a wrong rate.
@@ -155,7 +155,7 @@ pub enum Load {
     /// Several requests of a session are in flight at a time. Each one follows the outcome of an
     /// earlier one.
     Window {
-        /// The most requests at a time.
+        /// The maximum number of requests at a time.
         size: Range<u64>,
         /// The time between an outcome and the next request.
         think: Range<Nanos>,
@@ -210,7 +210,7 @@ impl Mix {
     }
 }
 
-/// The weather of all links. Each message draws its own fate.
+/// The conditions of all links. Each message draws its own fate.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Network {
@@ -238,7 +238,7 @@ impl Default for Network {
     }
 }
 
-/// The weather of all disks. Each operation draws its own latency.
+/// The conditions of all disks. Each operation draws its own latency.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Disk {

@@ -13,19 +13,19 @@ use super::path::{Path, Problems};
 use super::schema::{Clock, Disk, Expect, Fault, Kv, Load, Network, Scenario, Whose};
 use crate::plan::validate::check_clients;
 
-/// The most clients of a group.
+/// The maximum number of clients of a group.
 pub const GROUP_CLIENTS_MAX: u64 = 64;
-/// The most groups of clients.
+/// The maximum number of groups of clients.
 pub const GROUPS_MAX: usize = 16;
-/// The most keys.
+/// The maximum number of keys.
 pub const KEYS_MAX: u64 = 1_000;
-/// The most operations of one client.
+/// The maximum number of operations of one client.
 pub const CLIENT_OPERATIONS_MAX: u64 = 20_000;
-/// The most bytes that all clients together may write.
+/// The maximum number of bytes that all clients together may write.
 pub const WRITTEN_BYTES_MAX: u64 = 1 << 30;
-/// The most requests of a client that are in flight at a time.
+/// The maximum number of requests of a client that are in flight at a time.
 pub const WINDOW_MAX: u64 = 64;
-/// The most occurrences of one fault.
+/// The maximum number of occurrences of one fault.
 pub const OCCURRENCES_MAX: u64 = 1_000;
 /// The largest weight in a mix.
 pub const WEIGHT_MAX: u64 = 1_000_000;
@@ -93,7 +93,7 @@ fn expect(p: &mut Problems, path: &Path, expect: &Expect) {
         !both,
         path,
         "Unavailable beside Progresses or Stalls",
-        "one of them: each says what a run without a core does",
+        "one of them: each says what a run without a healthy quorum does",
     );
 }
 

@@ -52,14 +52,15 @@ const SLICE_CALLS: u32 = 64;
 const REST_NS: u64 = 50_000;
 const REST_NS_MAX: u64 = 10 * MS;
 
-/// So many calls for real files take no time. They differ with the libraries of a machine.
+/// This many calls for real files take no time. They differ with the libraries of a machine.
 const FREE_CALLS: u32 = 50_000;
 
-/// A process draws one of these: one step in so many is stalled, for at most this time. A random
+/// A process draws one of these: one step in this many is stalled, for at most this time. A random
 /// order alone finds few races.
 const STALLS: [(u64, u64); 5] = [(0, 0), (0, 0), (200, 50 * MS), (40, 10 * MS), (8, MS)];
 
-/// And one of these: a thread continues for so many steps on average, before the next one is drawn.
+/// And one of these: a thread continues for this many steps on average, before the next one is
+/// drawn.
 const TURN_STEPS: [u64; 3] = [1, 8, 64];
 
 const LATE_SYNC_NS_MAX: u64 = 20 * MS;

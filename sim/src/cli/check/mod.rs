@@ -28,7 +28,7 @@ use super::{Refused, USAGE, output, shown};
 use crate::page::history::{self, Judged};
 use crate::scenario::error::read_bytes;
 
-/// The most operations, over all files, of which the orders are kept for `--json`.
+/// The maximum number of operations, over all files, of which the orders are kept for `--json`.
 const ORDERED_MAX: usize = 4_000_000;
 
 pub(super) fn check(arguments: &Check) -> Result<u8, Refused> {

@@ -10,13 +10,13 @@ use crate::campaign::verdict;
 use crate::cli::{shell, shown};
 use crate::run::text::Seconds;
 
-/// The most lines of an explanation that people are shown. `--json` has all of them.
+/// The maximum number of lines of an explanation that people are shown. `--json` has all of them.
 const LINES_MAX: usize = 40;
 
 /// The most suspect lines of a run that people are shown.
 const SUSPECTS_MAX: usize = 5;
 
-/// The most bytes of an initial state that people are shown.
+/// The maximum number of bytes of an initial state that people are shown.
 const STATE_BYTES_MAX: usize = 400;
 
 /// The verdict on a history.

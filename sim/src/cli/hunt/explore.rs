@@ -31,7 +31,7 @@ use crate::run::account::Account;
 use crate::seeds::record::Status;
 use crate::seeds::replay;
 
-/// The most panics of squall itself that a state keeps.
+/// The maximum number of panics of squall itself that a state keeps.
 const PANICS_MAX: usize = 16;
 
 /// A hunt that is going on. Workers and the summary share it.

@@ -25,7 +25,7 @@ use crate::seeds::record::check_format;
 /// The format that this build writes.
 const FORMAT: u32 = 1;
 
-/// The most scenarios that an error names.
+/// The maximum number of scenarios that an error names.
 const NAMED_MAX: usize = 3;
 
 /// The content of a state file.

@@ -23,10 +23,11 @@ use crate::run::account::{Account, Counts};
 use crate::run::text::Seconds;
 use crate::scenario::Mark;
 
-/// The most causes in a line about progress.
+/// The maximum number of causes in a line about progress.
 const CAUSES_MAX: usize = 3;
 
-/// The most pairs that never met, and the most unused settings and faults, that the text names.
+/// The maximum number of pairs that never met, and the most unused settings and faults, that the
+/// text names.
 const NAMED_MAX: usize = 10;
 
 /// The sums of a hunt, with all earlier commands that used its state file.

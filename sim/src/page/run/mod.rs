@@ -19,7 +19,7 @@ use crate::run::record::course::{Called, Struck};
 use crate::story::chronicle::{Chronicle, Entry, Kind};
 use crate::system::Gist;
 
-/// The page. `chance` has the failed ones among so many `branches`, by the event after which they
+/// The page. `chance` has the failed ones among this many `branches`, by the event after which they
 /// begin.
 pub(crate) fn html(
     plan: &Plan,

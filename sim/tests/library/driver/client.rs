@@ -24,12 +24,11 @@ use squall_checkers::violation::{Property, Verdict, Violation};
 use squall_raft::server::cluster::{ClusterClient, Failure, Reading};
 use squall_raft::server::env::Env as _;
 use squall_raft::types::{ClusterId, NodeId};
+use squall_sim::entropy::v1::between;
 
-use super::MS;
 use super::cluster::{self, MEMBERS, MockCluster, NEWCOMER, Weather};
 use super::env::{MockEnv, address};
-use super::lock;
-use squall_sim::entropy::v1::between;
+use super::{MS, lock};
 
 /// The callers that share the client. In half of the storms there is only one.
 const CALLERS: u64 = 6;
@@ -43,8 +42,8 @@ const SLACK_NS: u64 = 5 * MS;
 /// The time after which the client has dialled and asked each member again.
 const REST: Duration = Duration::from_millis(1_500);
 
-/// The most requests to one member during such a time without a leader. Its pauses double from 10
-/// ms to at least 250 ms.
+/// The maximum number of requests to one member during such a time without a leader. Its pauses
+/// double from 10 ms to at least 250 ms.
 const SEARCHES_MAX: u64 = 12;
 
 /// More commands than the answers that a session keeps.
@@ -252,7 +251,7 @@ impl Drill {
         std::mem::take(&mut cluster.asked)
     }
 
-    /// Lets each of some callers send so many commands, one after the other.
+    /// Lets each of some callers send this many commands, one after the other.
     fn begin_commands(&self, callers: u64, each: u64) -> Vec<JoinHandle<Result<(), Failure>>> {
         let call = |_| {
             let client = self.client.clone();

@@ -12,11 +12,11 @@ use squall_raft::node::request::{Refused, Reply, Request};
 use squall_raft::server::codec::{self, Incoming, Receiver};
 use squall_raft::server::wire::Hello;
 use squall_raft::types::{LogIndex, NodeId, Peer, SessionId};
+use squall_sim::entropy::v1::mix;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream};
 
 use super::env::{STEP, address};
 use super::lock;
-use squall_sim::entropy::v1::mix;
 
 /// The number of members at first.
 pub(super) const MEMBERS: u64 = 5;
@@ -219,7 +219,7 @@ impl MockCluster {
         reaction
     }
 
-    /// A command is its own answer. So is a query, after the name of its kind.
+    /// A command is its own answer. So is a query, with the name of its kind.
     fn carry_out(&mut self, request: Request) -> Reply {
         self.index = self.index.next();
         let index = self.index;

@@ -55,7 +55,7 @@ impl DistributedLog {
     }
 }
 
-/// The ways to the cluster.
+/// Connecting.
 impl<E: Env> DistributedLog<E> {
     /// The log through a member in this process. It keeps that member running, as a clone of the
     /// handle does.
@@ -79,7 +79,7 @@ impl<E: Env> DistributedLog<E> {
         Self { link: self.link.within(limit) }
     }
 
-    /// The client below the log, which has the operator's calls.
+    /// The underlying client, for admin requests.
     #[must_use]
     pub const fn cluster(&self) -> &ClusterClient<E> {
         &self.link.client
@@ -131,8 +131,8 @@ impl<E: Env> DistributedLog<E> {
         only_record(offset, self.page_of(offset, 1, done.answer).await?)
     }
 
-    /// At most so many records from an offset on, as far as one answer goes. It is linearizable,
-    /// and empty at the end of the log.
+    /// At most this many records from an offset on, or as many as fit into one response. It is
+    /// linearizable, and empty at the end of the log.
     pub async fn read_batch(&self, from: u64, records_max: usize) -> Result<Vec<Record>, Error> {
         Ok(self.read_page(from, records_max).await?.0)
     }
@@ -166,9 +166,9 @@ impl<E: Env> DistributedLog<E> {
         usage_of(self.link.apply(Command::Truncate(lowest)).await??)
     }
 
-    /// Limits the log to the newest records that fit into so many bytes. It is cut each time it has
-    /// grown by a sixteenth of that. The cluster keeps the limit. `None`, the default, keeps all
-    /// records.
+    /// Limits the log to the newest records that fit into this many bytes. It is cut each time it
+    /// has grown by a sixteenth of that. The cluster keeps the limit. `None`, the default, keeps
+    /// all records.
     pub async fn retain(&self, bytes: Option<u64>) -> Result<Usage, Error> {
         usage_of(self.link.apply(Command::Retain(bytes)).await??)
     }

@@ -15,10 +15,10 @@ use crate::commit_log::{decode, encode};
 /// The longest record of a distributed log.
 pub const RECORD_BYTES_MAX: u64 = 1_000_000;
 
-/// The longest batch of a distributed log. Each record counts with 8 bytes more than it has.
+/// The longest batch of a distributed log. Each record counts as its length plus 8 bytes.
 pub const BATCH_BYTES_MAX: u64 = 1_040_000;
 
-/// The length of a record takes at most so many bytes in CBOR.
+/// The length of a record takes at most this many bytes in CBOR.
 const LENGTH_BYTES: u64 = 8;
 
 const STAMP: &[u8] = b"LOG1";
@@ -52,7 +52,7 @@ pub enum Answer {
     Usage(Usage),
 }
 
-/// The figures of a distributed log.
+/// The statistics of a distributed log.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Usage {

@@ -24,8 +24,8 @@ const PAUSE_NS: u64 = 10_000_000;
 /// At least one record, and the entry of Raft's log before which no further one exists.
 type Fetched = Result<(Vec<Record>, LogIndex), Error>;
 
-/// An offset, and the cluster in which it counts. A restored cluster gives offsets again, so a
-/// reader should save both.
+/// An offset, and the cluster in which it counts. A restored cluster reuses offsets, so a reader
+/// should save both.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Position {

@@ -119,7 +119,7 @@ impl CommitLog {
         Self { head, records: Arc::new(records.into()), pin: None, note: Some(note), ..self }
     }
 
-    /// The figures of this member's state.
+    /// The statistics of this member's state.
     #[must_use]
     pub fn usage(&self) -> Usage {
         self.head.usage.clone()

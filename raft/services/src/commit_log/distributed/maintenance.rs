@@ -25,7 +25,7 @@ const ROUND_NS: u64 = 200_000_000;
 /// 5 s.
 const PROBE_NS: u64 = 4_000_000_000;
 
-/// A round checks one page of records. Commands wait for that, so the next check waits so many
+/// A round checks one page of records. Commands wait for that, so the next check waits this many
 /// times as long.
 const SCRUB_REST: u64 = 30;
 const SCRUB_REST_NS_MAX: u64 = 30_000_000_000;

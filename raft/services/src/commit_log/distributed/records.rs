@@ -34,7 +34,7 @@ pub(super) const PAGE_RECORDS: usize = 8_192;
 const SKIP_SEGMENTS: usize = 64;
 const SKIP_RECORDS: usize = 1 << 20;
 
-/// The most places of damage that are remembered. The next pass finds the others.
+/// The maximum number of places of damage that are remembered. The next pass finds the others.
 const DAMAGES_MAX: usize = 64;
 
 pub(super) struct Records {
@@ -444,7 +444,7 @@ impl Page {
     }
 }
 
-/// Returns whether a page of so many records takes one more, with which it has so many bytes.
+/// Returns whether a page of this many records takes one more, with which it has this many bytes.
 const fn fits_page(records: usize, records_max: usize, bytes: u64) -> bool {
     records < records_max && (bytes <= PAGE_BYTES || records == 0)
 }

@@ -34,7 +34,7 @@ use crate::peers::Budget;
 /// than that of a local log.
 pub(super) const SEGMENT_BYTES_MAX: u64 = 16 << 20;
 
-/// A follower with so many bytes of backlog takes no further append.
+/// A follower with this many bytes of backlog takes no further append.
 const BACKLOG_BYTES_MAX: u64 = 64 << 20;
 
 pub(super) const NO_ROOM_FOR_SNAPSHOT: &str =

@@ -186,7 +186,7 @@ impl<D: Disk> Log<D> {
         Some(())
     }
 
-    /// The lengths of the records from an offset on, up to the first unknown one, in at most so
+    /// The lengths of the records from an offset on, up to the first unknown one, in at most this
     /// many segments.
     pub(crate) fn lengths_from(
         &mut self,

@@ -9,7 +9,7 @@ use super::format::{FRAME_BYTES, Point, Record, SECTOR_BYTES, Segment};
 use super::walk::{self, CHUNK_BYTES, SPACING_BYTES, Walk};
 use super::{Damage, Log, LogError};
 
-/// So many indexes stay in memory.
+/// This many indexes stay in memory.
 const INDEXES_MAX: usize = 16;
 
 impl<D: Disk> Log<D> {
@@ -110,7 +110,7 @@ impl<D: Disk> Log<D> {
         }
     }
 
-    /// The lowest offset from which the records have at most so many bytes of payload, for
+    /// The lowest offset from which the records have at most this many bytes of payload, for
     /// [`Self::truncate`]. It depends on the records alone, so replicas agree on it.
     ///
     /// # Errors
@@ -130,7 +130,7 @@ impl<D: Disk> Log<D> {
             .map(|at| at.offset)
     }
 
-    /// The first place with so many bytes of payload before it.
+    /// The first place with this many bytes of payload before it.
     fn pass_payload(&mut self, segment: Segment, payload: u64) -> Result<Point, LogError> {
         let from = self.with_index(segment, |points| {
             points[points.partition_point(|it| it.payload < payload).max(1) - 1]

@@ -55,7 +55,7 @@ impl<D: Disk> Log<D> {
         Ok(log)
     }
 
-    /// The state files, and those of so many segments.
+    /// The state files, and those of this many segments.
     pub(crate) fn newest_files(&self, segments: usize) -> Vec<FileName> {
         let newest = self.state.segments.iter().rev().take(segments).map(|segment| segment.file());
         super::state::NAMES.map(FileName::from).into_iter().chain(newest).collect()

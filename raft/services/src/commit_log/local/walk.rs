@@ -12,7 +12,7 @@ use super::format::{
 use super::io::Io;
 use super::{Damage, DamageKind, LogError};
 
-/// An index has a point after so many bytes of its segment. A read passes over at most as many.
+/// An index has a point after this many bytes of its segment. A read passes over at most as many.
 pub(super) const SPACING_BYTES: u64 = 32 << 10;
 
 /// The length of one read of many records. They are checked while they are still in the processor's

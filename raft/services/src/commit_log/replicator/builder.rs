@@ -92,8 +92,8 @@ impl ReplicatorBuilder {
         self.open_in(env, is_loopback_only)
     }
 
-    /// Like [`Self::start`], in another environment, such as a simulator's. Its network takes the
-    /// place of this builder's, and is trusted.
+    /// Like [`Self::start`], in another environment, such as a simulator's. Its network replaces
+    /// this builder's, and is trusted.
     ///
     /// # Errors
     /// As [`Self::start`].

@@ -21,11 +21,11 @@ use crate::commit_log::local::Tag;
 use crate::commit_log::{Log, LogError, Record, decode, encode};
 use crate::mutants::mutant;
 
-/// The note is written again after so many bytes of records were appended or received. A start
+/// The note is written again after this many bytes of records were appended or received. A start
 /// reads at most as many.
 const NOTE_AFTER_BYTES: usize = 16 << 20;
 
-/// A record counts towards that with so many bytes more than it has.
+/// A record counts towards that with this many bytes more than it has.
 const RECORD_BYTES: usize = 32;
 
 /// The limits of one batch.

@@ -106,7 +106,7 @@ impl<E: Env> Shared<E> {
         })
     }
 
-    /// Begins the task that follows a server, in the place of an earlier one.
+    /// Begins the task that follows a server, in place of an earlier one.
     pub fn begin_following(self: &Arc<Self>, name: &str, address: &str) {
         let following = &mut *lock(&self.following);
         let task = self.spawn(Arc::clone(self).follow(name.to_owned(), address.to_owned()));

@@ -18,7 +18,7 @@ const MAGIC: &[u8; 8] = b"SQUALREP";
 /// The magic, the version and the length of a block.
 const HEAD_BYTES: usize = 16;
 
-/// A connection counts as broken if so many bytes take longer than the timeout.
+/// A connection counts as broken if this many bytes take longer than the timeout.
 const STEP_BYTES: usize = 32 << 10;
 const TIMEOUT_NS: u64 = 10_000_000_000;
 

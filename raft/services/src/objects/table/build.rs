@@ -13,7 +13,7 @@ use crate::objects::error::Error;
 use crate::objects::keys::Keys;
 use crate::objects::txn::Range;
 
-/// The most objects in one step.
+/// The maximum number of objects in one step.
 const OBJECTS_MAX: u64 = 256;
 
 impl<T: Object, E: Env> Table<T, E> {

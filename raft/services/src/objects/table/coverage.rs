@@ -15,7 +15,7 @@ use crate::objects::item::{Item, Revision};
 use crate::objects::keys::{Keys, copy};
 use crate::objects::machine::Objects;
 
-/// The most keys in one answer.
+/// The maximum number of keys in one answer.
 pub(super) const KEYS_MAX: usize = 400;
 
 /// The keys of a table's objects, by the prefixes of the indexes that their writers knew.

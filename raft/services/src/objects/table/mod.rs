@@ -63,7 +63,7 @@ impl<T> Index<T> {
     /// An index in which many objects may have the same value.
     ///
     /// # Panics
-    /// If the name is empty. In [`Object::INDEXES`], that is an error of the compiler.
+    /// If the name is empty. In [`Object::INDEXES`], that is a compile error.
     pub const fn new(name: &'static str, values: fn(&T) -> Vec<String>) -> Self {
         assert!(!name.is_empty(), "found an index without a name");
         Self { name, values, is_unique: false }

@@ -25,7 +25,7 @@ impl<E: Env> Store<E> {
 }
 
 impl<E: Env> View<E> {
-    /// The revision. A watch from the next one tells all later changes.
+    /// The revision. A watch from the next one reports all later changes.
     #[must_use]
     pub const fn revision(&self) -> Revision {
         self.revision

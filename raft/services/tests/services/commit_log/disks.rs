@@ -40,7 +40,7 @@ async fn start(
     builder.snapshot_every(20).start().await.unwrap().within(LONG)
 }
 
-/// Members on volumes of so many KiB, and a client of the last one. The first one leads.
+/// Members on volumes of this many KiB, and a client of the last one. The first one leads.
 async fn cluster(sizes: &[u64]) -> (Vec<(Raft<CommitLog>, Volume)>, DistributedLog) {
     let (network, mut members) = (MemNetwork::new(), Vec::new());
     for (at, size) in sizes.iter().enumerate() {

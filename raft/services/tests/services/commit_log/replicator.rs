@@ -20,7 +20,7 @@ async fn start(network: &MemNetwork, name: &str, volume: &Volume) -> Replicator 
         .unwrap()
 }
 
-/// All records of a server, once it has at least so many.
+/// All records of a server, once it has at least this many.
 async fn records(server: &Replicator, count: usize) -> Vec<String> {
     let (lowest, mut records) = (server.range().await.unwrap().start, Vec::new());
     while records.len() < count {

@@ -39,7 +39,7 @@ fn is_full(member: &Raft<Objects>) -> bool {
     member.status().problems.iter().any(|problem| problem.kind == ProblemKind::Space)
 }
 
-/// Puts a value under one of so many keys. Returns false if there is no room.
+/// Puts a value under one of this many keys. Returns false if there is no room.
 async fn put(store: &Store, keys: u64) -> bool {
     let key = store.usage().await.unwrap().revision.0 % keys;
     // On a busy machine, an attempt may time out before its repetition is refused.

@@ -94,7 +94,7 @@ impl<E: Env> ClusterClient<E> {
         })
     }
 
-    /// The members whose state differs from one that most of so many members have.
+    /// The members whose state differs from one that most of this many members have.
     async fn outvoted(&self, leader: &Status, members: usize) -> Vec<NodeId> {
         let differing = |status: &Status| {
             Vec::from_iter(status.members.iter().filter_map(|it| it.differs_at.and(Some(it.id))))

@@ -483,7 +483,7 @@ pub(in crate::server::handle) fn draw_id<E: Env>(env: &E) -> NodeId {
     NodeId(draw(env, 9))
 }
 
-/// A random number with so many digits.
+/// A random number with this many digits.
 pub(in crate::server::handle) fn draw<E: Env>(env: &E, digits: u32) -> u64 {
     let least = 10_u64.pow(digits - 1);
     least + env.entropy() % (9 * least)

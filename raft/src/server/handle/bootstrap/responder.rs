@@ -17,7 +17,7 @@ use crate::server::network::Role;
 use crate::server::wire::{Abilities, Hello, Introduction};
 use crate::types::{BootNumber, ClusterId, NodeId, Peer};
 
-/// The most questions that are answered at once.
+/// The maximum number of questions that are answered at once.
 const QUESTIONS_MAX: usize = 256;
 
 /// The calls that a starting node has got.

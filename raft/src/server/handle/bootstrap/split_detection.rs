@@ -22,7 +22,7 @@ use crate::types::{LogIndex, NodeId};
 /// The time between two rounds of questions, for a member that is the only voter or has no leader.
 const ROUND_NS: u64 = 500_000_000;
 
-/// Any other member asks in one of so many rounds.
+/// Any other member asks in one of this many rounds.
 const ROUNDS_WHILE_WELL: u64 = 10;
 
 /// Works until it is dropped.

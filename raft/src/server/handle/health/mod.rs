@@ -1,7 +1,7 @@
 //! Finds the problems of a running member that stop no call: lost files, members that lag,
 //! certificates that expire, and a `tend` that panics.
 //!
-//! Not here: splits (`rivals`), and versions and differing states (`survey`).
+//! Not here: splits (`bootstrap/split_detection.rs`), and versions and differing states (`survey`).
 
 pub(super) mod folder;
 

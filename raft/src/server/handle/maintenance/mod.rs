@@ -34,7 +34,7 @@ const LOOK_NS: u64 = 100_000_000;
 /// The time between two rounds of the slower work.
 const ROUND_NS: u64 = 1_000_000_000;
 
-/// A member asks around if its leader has been silent for so long.
+/// A member asks around if its leader has been silent for this long.
 const SILENCE_NS: u64 = 3_000_000_000;
 
 /// The settings of this work.
@@ -123,7 +123,7 @@ impl Maintenance {
             {
                 inner.learn_address(member, address);
             }
-            // The log of a node that is no member does not lead its client to the leader.
+            // The log of a node that is not a member does not lead its client to the leader.
             if !inner.has_joined() && !mutant!(JoinKeepsFirstAddresses) || own.is_removed {
                 working_addresses(theirs, address)
                     .for_each(|(member, address)| inner.client.know(member, address));

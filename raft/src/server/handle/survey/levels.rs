@@ -77,7 +77,7 @@ pub(super) fn agree(before: Level, own: Level, others: &[Told], has_all: bool) -
     others.iter().filter_map(|other| other.writes).fold(before, Level::max).min(readable)
 }
 
-/// The learners that a leader has not heard for so long, and that have not answered as running in
+/// The learners that a leader has not heard for this long, and that have not answered as running in
 /// this round.
 pub(super) fn lost_learners(
     leader: &Status,

@@ -39,7 +39,7 @@ use crate::types::LogIndex;
 const ROUND_NS: u64 = 500_000_000;
 const HURRIED_NS: u64 = 50_000_000;
 
-/// The pause after a sample is so many times as long as that work.
+/// The pause after a sample is this many times as long as that work.
 const REST: u64 = 100;
 
 /// The same after a snapshot has failed again, and the least such pause.

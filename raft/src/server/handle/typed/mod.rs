@@ -37,8 +37,8 @@ use crate::server::env::Env;
 use crate::server::env::tasks::lock;
 use crate::types::LogIndex;
 
-/// Commands wait for the fingerprint of a state with so many pieces. That also covers data that the
-/// pieces lack by mistake.
+/// Commands wait for the fingerprint of a state with this many pieces. That also covers data that
+/// the pieces lack by mistake.
 const FEW_PIECES: usize = 64;
 
 // `#[inline(never)]` lets other crates reuse the code of the crate that defines the state machine.

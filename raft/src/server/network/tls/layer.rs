@@ -24,7 +24,7 @@ use crate::server::wire::codec::encode_hello;
 use crate::server::wire::frame::MAGIC;
 use crate::types::{BootNumber, ClusterId, NodeId};
 
-/// The most bytes that are read from a connection after its refusal.
+/// The maximum number of bytes that are read from a connection after its refusal.
 const LINGER_BYTES_MAX: u64 = 64 << 10;
 
 pub(super) struct Layer {

@@ -11,7 +11,7 @@ use rustls::pki_types::pem::{self, PemObject as _};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use thiserror::Error;
 
-/// The most bytes of one file. A wrong path may name a device or a database.
+/// The maximum number of bytes of one file. A wrong path may name a device or a database.
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// Editors on Windows put this mark in front of a text.

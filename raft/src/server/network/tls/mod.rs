@@ -168,7 +168,7 @@ impl Tls {
             .map(|new| self.switch(new))
     }
 
-    /// Credentials that may take the place of the present ones.
+    /// Credentials that may replace the present ones.
     fn successor(&self, material: &Material) -> Result<Credentials, TlsError> {
         let (new, identity) = (Credentials::new(material)?, &self.shared.identity);
         if new.identity != *identity {

@@ -21,32 +21,29 @@ mod parts;
 mod receiver;
 
 use bytes::BytesMut;
-use thiserror::Error;
-
 pub use parts::Parts;
 pub use receiver::{Heard, Incoming, Receiver};
-
-pub use super::{KINDS, KINDS_AT_FIRST};
-#[doc(hidden)]
-pub use super::{
-    KINDS_WITH_CHANGES, KINDS_WITH_DETAILS, KINDS_WITH_GREETINGS, KINDS_WITH_WITNESSES,
-};
-
-use crate::config::{self, ConfigError};
-use crate::entry::Payload;
-use crate::message::{Carried, Message};
-use crate::node::request::{Reply, Request};
+use thiserror::Error;
 
 use super::frame::{self, FrameError, Kind};
 use super::{
     Abilities, ENTRIES_MAX, ENTRY_BYTES, ENVELOPE_BYTES, Hello, HelloMirror, Introduction,
     MessageMirror, ReplyMirror, RequestMirror, WireError,
 };
+pub use super::{KINDS, KINDS_AT_FIRST};
+#[doc(hidden)]
+pub use super::{
+    KINDS_WITH_CHANGES, KINDS_WITH_DETAILS, KINDS_WITH_GREETINGS, KINDS_WITH_WITNESSES,
+};
+use crate::config::{self, ConfigError};
+use crate::entry::Payload;
+use crate::message::{Carried, Message};
+use crate::node::request::{Reply, Request};
 
 /// Bytes of a part before its piece: ordinal and kind.
 const PART_HEADER_LEN: usize = 5;
 
-/// The least [`Limits::part_bytes`].
+/// The minimum of [`Limits::part_bytes`].
 pub const PART_BYTES_MIN: u32 = 256;
 
 const _: () = assert!(

@@ -27,8 +27,8 @@ const REFUSED_PAUSE_NS: u64 = 10_000_000;
 /// Longer than any run.
 const TIMEOUT_MAX_NS: u64 = 3_600_000_000_000;
 
-/// The most times that the timeout doubles from attempt to attempt. Without longer timeouts,
-/// repeated requests would overload a system that is slower than a timeout.
+/// The maximum number of times that the timeout doubles from attempt to attempt. Without longer
+/// timeouts, repeated requests would overload a system that is slower than a timeout.
 const BACKOFF_DOUBLINGS: u32 = 3;
 
 /// The state that the lanes of a client share.

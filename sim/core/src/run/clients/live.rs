@@ -10,12 +10,12 @@ use squall_checkers::history::Outcome;
 use squall_checkers::linearizability::{Limits, SoFar, Stream};
 use squall_checkers::model::Model;
 
-/// The most configurations that one event may cost. A history that needs more is judged at the end,
-/// when later events are known.
+/// The maximum number of configurations that one event may cost. A history that needs more is
+/// judged at the end, when later events are known.
 const CONFIGURATIONS_MAX: u64 = 200;
 
-/// The most operations in flight. With more, each event may cost as much, and there are hardly any
-/// quiet moments. The history is then judged at the end.
+/// The maximum number of operations in flight. With more, each event may cost as much, and there
+/// are hardly any quiet moments. The history is then judged at the end.
 const IN_FLIGHT_MAX: usize = 32;
 
 /// The checker that judges a run in progress.

@@ -20,15 +20,14 @@ use squall_raft::shared::SharedVec;
 use squall_raft::types::{LogIndex, NodeId, SessionId};
 
 use self::lane::{Lane, Shared};
+#[expect(deprecated, reason = "they stay for those who use them")]
+pub use crate::deprecated::{Desk, Wish};
 use crate::plan::{Pace, Plan};
 use crate::run::clients::live::Live;
 use crate::system::{ReplyOf, RequestOf, System};
 #[doc(hidden)]
 pub use crate::systems::engine::log_order;
 pub use crate::systems::engine::subject;
-
-#[expect(deprecated, reason = "they stay for those who use them")]
-pub use crate::deprecated::{Desk, Wish};
 
 /// The history of a system's clients.
 pub type HistoryOf<S> = SharedVec<Operation<InputOf<S>, OutputOf<S>>>;
@@ -125,7 +124,7 @@ pub struct Totals {
     pub unknown: u64,
     /// Requests that were sent again with the same id.
     pub retried: u64,
-    /// The most operations in flight at the same time.
+    /// The maximum number of operations in flight at the same time.
     pub in_flight_max: u64,
     /// Operations in flight now.
     pub in_flight: u64,

@@ -114,7 +114,7 @@ pub enum Action {
         voter: Option<u64>,
         /// It gets only the log.
         learner: Option<u64>,
-        /// It is no member any more.
+        /// It is no longer a member.
         without: Option<u64>,
     },
     /// Tell a node to take a snapshot.
@@ -203,6 +203,7 @@ pub enum RotPlace {
 }
 
 /// A change to the folder or the settings of a node that is down.
+#[doc(alias = "OperatorError")]
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Slip {
@@ -212,9 +213,9 @@ pub enum Slip {
     Backup(Nanos),
     /// The folder is emptied, and the settings let a log begin there.
     EmptyFolder,
-    /// A clone of this age takes the place of the machine.
+    /// A clone of this age replaces the machine.
     Clone(Nanos),
-    /// The original takes the place of its clone.
+    /// The original replaces its clone.
     Original,
     /// The settings name these voters as the first members.
     FirstMembers(Vec<u64>),
@@ -243,7 +244,7 @@ pub enum Order {
         voters: Vec<u64>,
         /// They get only the log.
         learners: Vec<u64>,
-        /// They are no members any more.
+        /// They are no longer members.
         without: Vec<u64>,
     },
 }

@@ -31,9 +31,9 @@ pub use crate::fault_model::atlas;
 use crate::plan::{Ends, Fault, Network, When};
 use crate::run::cluster::Cluster;
 use crate::run::faults::actions::{Action, Alarm, AlarmKind, Outputs, Slip};
-use crate::run::faults::targets::{Links, directed, settle};
+use crate::run::faults::targets::{Links, settle};
 use crate::run::record::course::Struck;
-use crate::scenario::{Capability, Event, Family, Nanos, Range, Target};
+use crate::scenario::{Capability, Event, Family, Nanos, Range};
 pub use crate::systems::engine::operator::rot;
 
 /// The faults of a plan during a run.
@@ -86,7 +86,7 @@ struct Active {
 #[derive(Clone, Debug)]
 enum Hit {
     Down(Vec<u64>),
-    /// Clones run in the place of these machines.
+    /// Clones run in place of these machines.
     Cloned(Vec<u64>),
     /// These machines run with other folders.
     Displaced(Vec<u64>),
@@ -107,11 +107,11 @@ enum Hit {
         turns: u32,
     },
     Weather(Links, Weather),
-    /// Messages of some kinds have other weather.
+    /// Messages of some kinds have other conditions.
     Messages(Links, Chosen),
-    /// Links pass so many bytes per second.
+    /// Links pass this many bytes per second.
     Bandwidth(Links, u64),
-    /// Links change the bytes of so many messages per million.
+    /// Links change the bytes of this many messages per million.
     Garbled(Links, u32),
     /// Syncs take this long.
     Syncs(Vec<u64>, Range<Nanos>),

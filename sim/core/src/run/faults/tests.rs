@@ -2,10 +2,11 @@
 //!
 //! Not here: the effects on a disk (`crate::disk`) and on a whole run (`tests/library/world`).
 
+use super::targets::directed;
 use super::*;
 use crate::network::{KindWeather, LinkFaults};
 use crate::plan::Plan;
-use crate::scenario::Scenario;
+use crate::scenario::{Scenario, Target};
 
 /// Three nodes with these faults, none of which has begun.
 fn planned(faults: &str) -> (Faults, Outputs) {

@@ -8,8 +8,8 @@
 use squall_raft::membership::Configuration;
 use squall_raft::types::NodeId;
 
-/// Returns the largest healthy quorum. Among equally large healthy quorums it is the one with the
-/// lowest node numbers. `None` if there is no healthy quorum.
+/// Returns the largest healthy quorum. Among equally large ones it is the one with the lowest node
+/// numbers. `None` if there is no healthy quorum.
 ///
 /// It tries every set of nodes, because clusters are small.
 ///
@@ -24,6 +24,7 @@ use squall_raft::types::NodeId;
 /// assert_eq!(core(&[voters.clone()], |_| true, chain), Some(vec![NodeId(1), NodeId(2)]));
 /// assert_eq!(core(&[voters], |node| node.0 == 2, chain), None);
 /// ```
+#[doc(alias = "healthy_quorum")]
 #[must_use]
 pub fn core(
     configurations: &[Configuration],

@@ -47,7 +47,7 @@ pub struct Outcome {
     pub reads: u64,
     /// Operations with an unknown outcome.
     pub unknown: u64,
-    /// The most operations in flight at the same time.
+    /// The maximum number of operations in flight at the same time.
     pub max_in_flight: u64,
     /// Virtual duration.
     pub virtual_ns: u64,
@@ -273,7 +273,7 @@ fn affordable(search_max: u64, in_flight: u64) -> u64 {
     search_max / in_flight.pow(2).div_ceil(IN_FLIGHT.pow(2)).max(1)
 }
 
-/// The most operations that are in flight at once on one key.
+/// The maximum number of operations that are in flight at once on one key.
 fn in_flight_max<M: Model>(model: &M, history: &History<M::Input, M::Output>) -> u64 {
     let mut events = Vec::with_capacity(2 * history.operations().len());
     for operation in history.operations() {

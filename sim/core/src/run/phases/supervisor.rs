@@ -24,7 +24,7 @@ use crate::system::{Judging, Notice, Proposal, System, Watcher};
 /// How long a node stays down after its first halt.
 const DELAY_NS: (u64, u64) = (50_000_000, 400_000_000);
 
-/// The most times that the delay doubles.
+/// The maximum number of times that the delay doubles.
 const DOUBLINGS_MAX: u32 = 3;
 
 /// The supervisor's records of halts.

@@ -19,7 +19,7 @@ use crate::scenario::Nanos;
 use crate::system::Described;
 use crate::world::{Observer, WorldEvent};
 
-/// The most lines that are kept. The record says how many are missing.
+/// The maximum number of lines that are kept. The record says how many are missing.
 pub const LINES_MAX: usize = 20_000;
 
 /// The number of last events that are kept as text.

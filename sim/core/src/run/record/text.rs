@@ -13,10 +13,10 @@ pub use crate::deprecated::Reported;
 use crate::disk::words;
 use crate::plan::Plan;
 use crate::system::Described;
+pub use crate::systems::engine::words::{line, name};
 use crate::world::{ClientId, DropReason, WorldEvent};
-pub use {crate::systems::engine::words::line, crate::systems::engine::words::name};
 
-/// The most characters of a payload that are shown.
+/// The maximum number of characters of a payload that are shown.
 const PAYLOAD_SHOWN: usize = 48;
 
 /// A virtual time as seconds with nine digits.

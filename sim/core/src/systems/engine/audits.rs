@@ -41,8 +41,8 @@ const EVENTS_MIN: u64 = 256;
 /// long log.
 const EVENTS_PER_ENTRY: u64 = 8;
 
-/// One of so many turns has drills with copies of the core. The number is odd, so that leaders and
-/// others get theirs.
+/// One in this many turns has drills with copies of the core. The number is odd, so that leaders
+/// and others get theirs.
 const TURNS_PER_DRILL: u64 = 11;
 
 /// The next turn.

@@ -34,7 +34,7 @@ pub(super) fn text<S: Subject>(subject: &S, judge: &Judge, clients: &Clients<S>)
         .write_history(&History::new(clients.history().iter().cloned().collect()).ok()?, &witness)
 }
 
-/// The operations that have a place in the log, in its order, each after its position in the
+/// The operations that have a place in the log, in its order, each with its position in the
 /// history. Reads of a state follow the write that made it, in the order in which they began.
 fn in_log_order<'a, S: Subject>(
     judge: &Judge,

@@ -53,7 +53,7 @@ pub trait Subject: Clone + Send + 'static {
         None
     }
 
-    /// The same state machine, for runs with the setting `refused_snapshots_ppm`. In so many of a
+    /// The same state machine, for runs with the setting `refused_snapshots_ppm`. In this many of a
     /// million states it refuses a later [part](StateMachine::save) of a snapshot. If that is all
     /// of them, it has no snapshots. The default refuses nothing.
     fn refusing_snapshots(&self, machine: Self::Machine, ppm: u64) -> Self::Machine {

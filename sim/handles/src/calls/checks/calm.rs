@@ -23,7 +23,7 @@ const SETTLED_NS: u64 = 700 * MS;
 /// for a held command.
 const PROMPT_NS: u64 = 1_200 * MS;
 
-/// A slow cluster gets so many steps more to settle, and to answer. A step is a round trip, a
+/// A slow cluster gets this many steps more to settle, and to answer. A step is a round trip, a
 /// durable write and a heartbeat.
 const SETTLED_STEPS: u64 = 6;
 const PROMPT_STEPS: u64 = 16;

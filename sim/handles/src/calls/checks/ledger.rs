@@ -73,7 +73,7 @@ impl Ledger {
         self.entries.partition_point(|entry| entry.effected.at.index.0 <= index)
     }
 
-    /// The index of the last one of so many commands.
+    /// The index of the last one of this many commands.
     pub(super) fn index(&self, count: usize) -> u64 {
         self.entries[..count].last().map_or(0, |entry| entry.effected.at.index.0)
     }
@@ -102,7 +102,7 @@ impl Ledger {
         self.entries.push(Entry { effected, at_ns, claim: None, reads: Vec::new() });
     }
 
-    /// Notes a read of the state after so many commands.
+    /// Notes a read of the state after this many commands.
     pub(super) fn read(&mut self, count: usize, claim: Claim) {
         self.entries[..count]
             .last_mut()

@@ -3,7 +3,8 @@
 use std::any::Any;
 use std::fmt::Debug;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use squall_raft::server::env::Env as _;
@@ -32,7 +33,7 @@ pub struct Context {
     debts: Arc<AtomicU64>,
 }
 
-/// Work that must end. It does so when this value is dropped, or its process ends.
+/// An obligation that the run waits for. It is met when this value is dropped, or its process ends.
 #[must_use = "the work counts as done when this is dropped"]
 pub struct Owed {
     _words: Arc<String>,

@@ -9,7 +9,7 @@ use crate::run::account::Account;
 use crate::run::record::logs::Origin;
 use crate::run::text::Seconds;
 
-/// The most facts in the message of a failure.
+/// The maximum number of facts in the message of a failure.
 const SHOWN_MAX: usize = 6;
 
 type Holds = Box<dyn Fn(&dyn Any) -> bool + Send + Sync>;

@@ -252,7 +252,7 @@ impl<'de> de::Deserializer<'de> for Random<'_> {
     }
 }
 
-/// So many more items of a list, a map or a struct.
+/// This many more items of a list, a map or a struct.
 struct Items<'a>(usize, Random<'a>);
 
 impl<'de> de::SeqAccess<'de> for Items<'_> {

@@ -15,7 +15,7 @@ use crate::application::value::{Form, Hint, Refusal, Value, hints, spelled};
 pub(super) type Reader = fn(&Value) -> Result<(), Refusal>;
 
 const SAMPLES: usize = 256;
-/// The search ends if so many tries have found nothing.
+/// The search ends if this many tries have found nothing.
 const TRIES_IN_VAIN: usize = 24;
 const REPAIRS_MAX: usize = 200;
 

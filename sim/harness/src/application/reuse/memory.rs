@@ -18,7 +18,7 @@ pub(super) enum Which {
     Other,
     /// The newest one that is spent, or else the newest.
     Spent,
-    /// So many before the newest one that is not spent, counted in a circle.
+    /// This many before the newest one that is not spent, counted in a circle.
     Older(usize),
 }
 

@@ -100,7 +100,7 @@ fn differ(path: &str, one: Option<&Value>, other: Option<&Value>) -> String {
     format!("{field} is {one} in one and {other} in the other")
 }
 
-/// The values of a group, each after the way in which Rust reaches it.
+/// The values of a group, each with the way in which Rust reaches it.
 fn steps(form: Form, items: &[Value]) -> Vec<(String, &Value)> {
     let step = |at: usize, key: &Value| match form {
         Form::Wrapper => String::new(),

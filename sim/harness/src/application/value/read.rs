@@ -20,7 +20,7 @@ pub enum Hint {
     Type(String),
     Variants(&'static [&'static str]),
     Field(&'static str),
-    /// A tuple has only so many items.
+    /// A tuple has only this many items.
     Longer(usize),
     /// A value has the right type, but breaks a rule.
     Invalid,
@@ -229,7 +229,7 @@ impl<'de> Deserializer<'de> for &Value {
     }
 }
 
-/// A hole looks like so many newtypes. Serde's buffer for tagged types keeps them, and no other
+/// A hole looks like this many newtypes. Serde's buffer for tagged types keeps them, and no other
 /// visitor takes them.
 struct Newtypes(u8);
 

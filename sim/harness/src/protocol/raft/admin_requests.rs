@@ -11,8 +11,9 @@ use crate::run::context::Context;
 use crate::run::faults::actions::Order as Planned;
 use crate::run::sight::position;
 
-/// An operator's request. Like a request, it may come late or twice, and to a node that does not
-/// lead any more.
+/// An admin request. Like a client's request, it may come late or twice, and to a node that does
+/// not lead any more.
+#[doc(alias = "AdminRequest")]
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Order {

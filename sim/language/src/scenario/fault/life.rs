@@ -97,7 +97,7 @@ macro_rules! faults_with_life { ($($rows:tt)*) => { columns::faults! {
         }
     }
 
-    /// An operator starts or removes machines until so many are left.
+    /// An operator starts or removes machines until this many are left.
     #[non_exhaustive]
     Scale {
         /// The number of machines; at most all nodes.
@@ -201,8 +201,8 @@ macro_rules! faults_with_life { ($($rows:tt)*) => { columns::faults! {
         }
     }
 
-    /// An operator takes a backup, stops all machines, and restores it on the target. More than one
-    /// target is an operator error.
+    /// An operator takes a backup, stops all machines, and restores it on the target. With several
+    /// targets, the operator wrongly restores the backup on each of them.
     Restore(Target) = ["restore"] in Operator {
         Self::Restore(who) => {
             kind: "restore",

@@ -50,7 +50,7 @@ pub enum Family {
     Storage,
     /// Clocks.
     Clock,
-    /// Requests of people to nodes.
+    /// Admin requests.
     Operator,
 }
 
@@ -180,7 +180,7 @@ life::faults_with_life! {
         }
     }
 
-    /// Links get other weather. Absent fields change nothing.
+    /// Links get other conditions. Absent fields change nothing.
     Link {
         /// The senders.
         from: Target,
@@ -242,7 +242,7 @@ life::faults_with_life! {
         }
     }
 
-    /// Messages of some kinds get other weather. Other messages may overtake them.
+    /// Messages of some kinds get other conditions. Other messages may overtake them.
     Messages {
         /// The senders.
         from: Target,
@@ -637,7 +637,7 @@ life::faults_with_life! {
         }
     }
 
-    /// An operator changes the place of nodes, once: each one gets a vote, only the log, or
+    /// An operator changes the roles of nodes, once: each one gets a vote, only the log, or
     /// neither. Half of several nodes stay.
     Members(Target) = ["members"] in Operator {
         Self::Members(who) => {
@@ -650,8 +650,8 @@ life::faults_with_life! {
         }
     }
 
-    /// An operator gives nodes a certain place, once. `All` means all nodes that the other fields
-    /// do not name.
+    /// An operator gives nodes certain roles, once. `All` means all nodes that the other fields do
+    /// not name.
     Change {
         /// It gets a vote.
         #[serde(default, skip_serializing_if = "Option::is_none", with = "given")]
@@ -659,7 +659,7 @@ life::faults_with_life! {
         /// It gets only the log.
         #[serde(default, skip_serializing_if = "Option::is_none", with = "given")]
         learner: Option<Target>,
-        /// It is no member any more.
+        /// It is no longer a member.
         #[serde(default, skip_serializing_if = "Option::is_none", with = "given")]
         without: Option<Target>,
     } = ["change"] in Operator {
@@ -737,8 +737,8 @@ life::faults_with_life! {
         }
     }
 
-    /// The machine loses power, and its drive the last batch of the log, though a sync had promised
-    /// it.
+    /// The machine loses power, and its drive loses the last batch of the log, though a sync had
+    /// promised it.
     LoseTail(Target) = ["lose_tail"] in Storage {
         Self::LoseTail(who) => {
             kind: "lose_tail",
@@ -783,8 +783,8 @@ life::faults_with_life! {
         }
     }
 
-    /// A clone runs in the place of the machine. At the end the original is back, with the folder
-    /// that it had.
+    /// A clone runs in place of the machine. At the end the original is back, with the folder that
+    /// it had.
     CloneMachine {
         /// The original.
         who: Target,

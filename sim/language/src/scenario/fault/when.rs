@@ -7,7 +7,7 @@ use crate::scenario::nanos::Nanos;
 use crate::scenario::range::{Range, given};
 
 /// Defines the events. The number of a row says how common the event is: [`Event::Anything`] waits
-/// up to so many times longer.
+/// up to this many times longer.
 macro_rules! events {
     ($($(#[$doc:meta])* $name:ident: $common:literal,)+) => {
         /// An event that a trigger counts.
@@ -74,7 +74,7 @@ events! {
     LogReplaced: 1,
     /// The node appended an entry that names other members.
     MembersChanged: 4,
-    /// The node campaigns because its leader hands over.
+    /// The node campaigns because its leader transfers leadership to it.
     TookOver: 1,
     /// The node wrote a damaged entry again.
     Mended: 1,

@@ -25,7 +25,7 @@ use super::{Answer, Kernel, NEVER, fail, require};
 /// The payload of a packet on Ethernet. Half of the longer writes arrive in two parts.
 const PACKET_BYTES: usize = 1_448;
 
-/// In a third of the processes, one of so many shorter writes does too.
+/// In a third of the processes, one of this many shorter writes does too.
 const SPLIT_ONE_IN: u64 = 16;
 
 #[derive(Clone, Default)]

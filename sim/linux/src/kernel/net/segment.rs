@@ -38,7 +38,7 @@ pub struct Segment {
 }
 
 impl Segment {
-    /// The number of the client that it is sent to, if that is no node.
+    /// The number of the client that it is sent to, if that is not a node.
     #[must_use]
     pub const fn client(&self) -> Option<u8> {
         if let [127, 1, 1, client @ 1..=u8::MAX] = self.to.ip().octets() {

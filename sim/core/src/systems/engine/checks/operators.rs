@@ -2,10 +2,10 @@
 //!
 //! A snapshot covers everything that its node had applied when it was asked for. A leadership
 //! transfer ends within the time that it was given, and never at a witness. The leader's log stands
-//! still from its order to take over on, for an election timeout at most. It leads no more once it
-//! has reported success. Admin requests cannot be told apart, so each answer counts for the admin
-//! request that it fits best. The checks read events, so they find nothing in an arena that does
-//! not report requests.
+//! still from its order to take over on, for an election timeout at most. It no longer leads once
+//! it has reported success. Admin requests cannot be told apart, so each answer counts for the
+//! admin request that it fits best. The checks read events, so they find nothing in an arena that
+//! does not report requests.
 //! Not here: admin requests that are never answered ([`super::obligations`]).
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,11 +25,11 @@ use crate::systems::engine::settings;
 pub struct Operators {
     /// Nodes, and the last entry that each had applied when it was asked for a snapshot.
     snapshots: Vec<(u64, u64)>,
-    /// Nodes, and the end of the time in which each was to hand over.
+    /// Nodes, and the end of the time in which each was to transfer leadership.
     handovers: Vec<(u64, u64)>,
     /// Nodes that have told another one to take over since a time, in their present role.
     transferring: BTreeMap<u64, u64>,
-    /// Nodes that have said that they have handed over, in their present role.
+    /// Nodes that have said that they have transferred leadership, in their present role.
     handed_over: BTreeSet<u64>,
     /// For each node, the last time at which it may send an operator to another leader.
     refuses_until_ns: BTreeMap<u64, u64>,
@@ -256,8 +256,8 @@ impl Operators {
     }
 }
 
-/// Judges an entry of a node that has an admin request to hand over. Only a leader that was removed
-/// may continue with that change.
+/// Judges an entry of a node that has been asked to transfer leadership. Only a leader that was
+/// removed may continue with that change.
 #[cold]
 fn appended_in_transfer(node: u64, known: &Known<'_>) -> Option<Box<Violation>> {
     known.sight.cluster.get(node).filter(|view| view.role == RoleKind::Leader)?;

@@ -7,7 +7,7 @@
 //! | --- | --- |
 //! | a leader has lost its quorum | No majority of the other nodes has answered a new heartbeat for the longest election timeout. |
 //! | a disk counts as stalled | It has ended no write for `disk_stall`. |
-//! | a node grants a pre-vote or a vote, or adopts a candidate's term | It has heard no leader, of whatever term, for the shortest election timeout. A leader has not heard its quorum for so long. |
+//! | a node grants a pre-vote or a vote, or adopts a candidate's term | It has heard no leader, of whatever term, for the shortest election timeout. A leader has not heard its quorum for this long. |
 //! | a node campaigns because an operator says so | It has neither heard its leader nor restarted for the shortest election timeout. |
 //! | a leader is silent | Never. It sends heartbeats at least once in each interval. |
 //! | a leader continues without a vote | Its removal is not committed yet. |

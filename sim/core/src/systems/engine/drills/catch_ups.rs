@@ -34,13 +34,15 @@ const LEADER: NodeId = NodeId(999);
 /// The trials with a mishap, beside one without.
 const TRIALS: u64 = 6;
 
-/// The most parts of the leader's snapshot. A restart keeps all but the last eight.
+/// The maximum number of parts of the leader's snapshot. A restart keeps all but the last eight.
 const PARTS_MAX: u64 = 16;
 
-/// The most parts that the leader sends. It repeats those that the node has not answered yet.
+/// The maximum number of parts that the leader sends. It repeats those that the node has not
+/// answered yet.
 const SENT_MAX: u64 = 32 * PARTS_MAX;
 
-/// The most entries that a node without a cache must apply. It may read a segment for each one.
+/// The maximum number of entries that a node without a cache must apply. It may read a segment for
+/// each one.
 const READ_BACK_MAX: u64 = 100;
 
 /// The history that the scripted leaders add to a node's log.

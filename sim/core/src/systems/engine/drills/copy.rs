@@ -66,7 +66,7 @@ impl DiskCopy {
     }
 
     /// As [`Self::start`]. Before the repetition, one frame repeats the old term, and one has a
-    /// term that is higher by so many.
+    /// term that is higher by this many.
     pub fn start_and_skip(&mut self, terms: u64) -> Result<Recovered, StoreError> {
         self.stamp.boot += 1;
         let (boot, mut ops) = (BootNumber(self.stamp.boot), Vec::new());

@@ -110,7 +110,7 @@ fn malformed(core: &Core, honest: Envelope) -> Vec<Forgery> {
     ]
 }
 
-/// Appends of a later leader that has other entries in the place of committed ones.
+/// Appends of a later leader that has other entries in place of committed ones.
 fn contradicting(core: &Core, honest: Envelope) -> Vec<Forgery> {
     let (head, commit, term) = (core.log().head().index, core.commit_index(), honest.term.next());
     let behind = [head, commit]

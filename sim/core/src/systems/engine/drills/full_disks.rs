@@ -21,7 +21,7 @@ const SEGMENT_BYTES: u64 = 4_096;
 /// The entries after the last snapshot before the disk is full, and the entries afterwards.
 const ENTRIES: u64 = 24;
 
-/// The most starts after the first one.
+/// The maximum number of starts after the first one.
 const RESTARTS_MAX: u32 = 3;
 
 /// Holds the drill with the disk of a follower. Its log ends with `last`, and a snapshot covers all

@@ -21,7 +21,7 @@ use crate::disk::device::{Completed, Device};
 use crate::disk::{Disk, DiskFault, Kinds};
 use crate::entropy::v1::mix;
 
-/// The most steps until a node has nothing left to do.
+/// The maximum number of steps until a node has nothing left to do.
 pub(super) const STEPS_MAX: u64 = 1 << 20;
 
 /// The clock stands still, so no timeout ends.
@@ -115,7 +115,7 @@ impl<'a, M: StateMachine> LoneNode<'a, M> {
         self.device.disk()
     }
 
-    /// Lets others take the rest of the disk. The node may halt so many times.
+    /// Lets others take the rest of the disk. The node may halt this many times.
     pub fn fill_disk(&mut self, halts_max: u32) {
         self.device.inflict(2, DiskFault::Full { free_bytes: 0 });
         self.full_until_boot = Some(self.boots + halts_max - 1);
@@ -156,7 +156,7 @@ impl<'a, M: StateMachine> LoneNode<'a, M> {
         }
     }
 
-    /// Takes so many steps. Returns whether there was work for all of them.
+    /// Takes this many steps. Returns whether there was work for all of them.
     pub fn work(&mut self, steps: u64) -> Result<bool, String> {
         self.carry_out()?;
         for _ in 0..steps {

@@ -17,8 +17,8 @@ use crate::entropy::v1::mix;
 /// The mishaps of a drill. Each one meets a copy of its own.
 const MISHAPS: u64 = 4;
 
-/// Half of the mishaps meet so many sectors at the end of a segment, where the last two starts have
-/// written.
+/// Half of the mishaps meet this many sectors at the end of a segment, where the last two starts
+/// have written.
 const LAST_SECTORS: usize = 5;
 
 /// Judges starts and repairs after some mishaps.

@@ -6,7 +6,7 @@
 //!        +-> starts that meet an error or lose power, one after the other: the same log
 //!        +-> revive: the same state in a new cluster
 //!        +-> a whole node catches up with a leader, while one operation goes wrong: the same state
-//!        +-> that node's disk is full for ever: it makes room, and goes on
+//!        +-> that node's disk is full for ever: it makes room, and continues
 //! ```
 //!
 //! Copies of running nodes' disks lose power, too (`outages`). In every run, copies of their cores
@@ -48,16 +48,16 @@ use crate::run::context::Context;
 use crate::run::text::DiskOpText;
 use crate::scenario::Capability;
 
-/// One of so many starts with an intact disk has a drill.
+/// One in this many starts with an intact disk has a drill.
 const ONE_IN: u64 = 4;
 
-/// The most drills in a run. Each one reads the log about thirty times.
+/// The maximum number of drills in a run. Each one reads the log about thirty times.
 const DRILLS_MAX: u32 = 2;
 
 /// The starts in a row that lose power.
 const INTERRUPTIONS: u64 = 8;
 
-/// One of so many of them comes after a start that meets an error.
+/// One in this many comes after a start that meets an error.
 const ERROR_ONE_IN: u64 = 2;
 
 impl<S: Subject> EngineHooks<S> {

@@ -28,7 +28,7 @@ use crate::entropy::v1::{between, mix};
 /// more.
 const TRIALS: u64 = 3;
 
-/// The most drills in a run. Each one reads the log about eight times.
+/// The maximum number of drills in a run. Each one reads the log about eight times.
 const DRILLS_MAX: u32 = 10;
 
 /// The nth step of its kind has a drill with a chance of one in n times this: without an event

@@ -21,7 +21,7 @@ pub struct EngineMarks {
     sent: Vec<Vec<(u64, u64)>>,
     /// Commands that will be sent again after their answer, by session and number.
     late: BTreeSet<(u64, u64)>,
-    /// The mark of each limit that has bound, because it is slow to find.
+    /// The mark of each limit that was hit, because it is slow to find.
     of_limits: BTreeMap<Limit, Option<Mark>>,
 }
 

@@ -17,7 +17,7 @@ use squall_raft::types::{LocalTime, NodeId};
 use crate::arena::Traffic;
 use crate::scenario::check::PEER_MESSAGES_MAX;
 
-/// The most messages that wait for a peer, in both lanes together.
+/// The maximum number of messages that wait for a peer, in both lanes together.
 const BACKLOG_OF_PEER_MAX: u64 = 2 * PEER_MESSAGES_MAX;
 
 /// The tasks of an idle server for itself and its two clients, and those for each other node.

@@ -29,7 +29,7 @@ pub(super) use crate::systems::engine::settings::address;
 /// operation.
 const SLEEP_MIN_NS: u64 = 1_000_000;
 
-/// One of so many operations in the queue of snapshots is late.
+/// One in this many operations in the queue of snapshots is late.
 const LATE_ONE_IN: u64 = 8;
 
 /// The longest delay of such an operation.
@@ -287,7 +287,7 @@ impl Drop for Sleep {
     }
 }
 
-/// On a machine with flaky sockets, one of so many attempts to accept a connection fails. The
+/// On a machine with flaky sockets, one of this many attempts to accept a connection fails. The
 /// connection waits for the next one.
 const ACCEPTS_PER_ERROR: u64 = 8;
 

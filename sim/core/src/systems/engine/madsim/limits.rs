@@ -10,7 +10,7 @@ use crate::scenario::check::PEER_MESSAGES_MAX;
 /// The time after which a node closes the connection of clients that are silent.
 pub(super) const SESSION_IDLE_NS: u64 = 1_000_000_000;
 
-/// The most requests that a client's connection has in flight. Runs reach it.
+/// The maximum number of requests that a client's connection has in flight. Runs reach it.
 const SESSION_REQUESTS_MAX: usize = 8;
 
 /// The longest duration of each step of a shutdown.
@@ -48,8 +48,8 @@ pub(super) fn limits(
         bulk_messages_max: queue_max,
         batch_requests_max: drawn
             .map_or(defaults.batch_requests_max, |drawn| drawn.batch_requests_max),
-        // All clients of a run share one connection to each node, which must not wait until so many
-        // requests are handed over.
+        // All clients of a run share one connection to each node, which must not wait until this
+        // many requests are handed over.
         session_requests_max: drawn.map_or(defaults.session_requests_max, |drawn| {
             (drawn.batch_requests_max / 2).clamp(2, SESSION_REQUESTS_MAX)
         }),

@@ -238,7 +238,7 @@ fn heartbeat(envelope: Envelope) -> Vec<u8> {
     encoded(|limits, bytes| codec::encode_message(&message, limits, bytes))
 }
 
-/// Flips a bit so many bytes before the end.
+/// Flips a bit this many bytes before the end.
 fn damaged(mut frames: Vec<u8>, before_end: usize) -> Vec<u8> {
     let place = frames.len() - before_end;
     frames[place] ^= 1;

@@ -1,4 +1,4 @@
-//! Gives the admin requests to nodes, and finds out from the answers which of them took effect.
+//! Sends admin requests to nodes, and finds out from the answers which of them took effect.
 //!
 //! An answer does not name its order. A refusal comes at once, so it counts for the node's newest
 //! order of its kind. Any other answer counts for the oldest one. Not here: the content of changes
@@ -108,7 +108,8 @@ impl<S: Subject> EngineHooks<S> {
         }
     }
 
-    /// The request for an admin request to a node. `None` if the operator thinks better of it.
+    /// The message that carries an admin request to a node. `None` if the operator thinks better of
+    /// it.
     fn request_for(&self, cx: &Context<'_, S>, node: NodeId, order: &Order) -> Option<Request> {
         Some(match order {
             Order::Campaign => Request::Campaign,

@@ -22,7 +22,7 @@ use crate::systems::engine::settings;
 /// More than the first record of a snapshot takes.
 const HEADER_BYTES: usize = 4 << 10;
 
-/// A careless operator requests one of so many changes without a look at the disks.
+/// A careless operator requests one of this many changes without a look at the disks.
 const CARELESS_ONE_IN: u64 = 8;
 
 impl<S: Subject> EngineHooks<S> {
@@ -74,8 +74,8 @@ impl<S: Subject> EngineHooks<S> {
             .filter(|change| is_careless || !self.relies_on_damage(cx, leader, change))
     }
 
-    /// The change that gives nodes a certain place. `None` if a witness would join as a learner,
-    /// for which it has no state machine.
+    /// The change that gives nodes certain roles. `None` if a witness would join as a learner, for
+    /// which it has no state machine.
     pub(super) fn certain_change(
         &self,
         cx: &Context<'_, S>,

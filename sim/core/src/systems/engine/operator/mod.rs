@@ -1,5 +1,5 @@
-//! The faults that only our engine can meet: the admin requests, their operator errors, renewed
-//! members, and rot in a chosen place.
+//! The faults that only our engine can meet: admin requests, operator errors, renewed members, and
+//! rot in a chosen place.
 //!
 //! Not here: the times and targets of these faults ([`crate::run::faults`]).
 

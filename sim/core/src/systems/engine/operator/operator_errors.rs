@@ -4,7 +4,7 @@
 //! The atlas decides when the node starts. It allows an operator error if the cluster promises to
 //! lose nothing by it:
 //!
-//! | slip | allowed |
+//! | operator error | allowed |
 //! | --- | --- |
 //! | a lost batch | if it has only entries, and a quorum of other disks has them, or every other node remembers them as committed there |
 //! | an older or empty folder | if every other node remembers more than one batch that the folder lacks, the node is no quorum alone, and the other disks hold one |
@@ -438,7 +438,7 @@ impl<S: Subject> EngineHooks<S> {
             What::CloneMachine { age, .. } if age.low.0 > 0
         );
 
-        // Nobody refuses a node that is no member. If it has joined again since, the clone has
+        // Nobody refuses a node that is not a member. If it has joined again since, the clone has
         // become the member.
         let has_joined = self
             .configurations(cx)

@@ -100,10 +100,10 @@ fn last_saved(disk: &Disk) -> u64 {
         .promised_files()
         .filter(|(name, _)| SegmentId::parse_unfinished(name).is_some())
         .filter_map(|(_, content)| {
-            let (mut header, mut behind) = ([0; SECTOR_BYTES], [0]);
+            let (mut header, mut following) = ([0; SECTOR_BYTES], [0]);
             content.read(0, &mut header);
-            content.read(SECTOR_BYTES as u64, &mut behind);
-            FileHeader::decode(&header).ok().filter(|_| behind != [0])
+            content.read(SECTOR_BYTES as u64, &mut following);
+            FileHeader::decode(&header).ok().filter(|_| following != [0])
         });
     saved.map(|header| header.sequence).max().unwrap_or_default()
 }

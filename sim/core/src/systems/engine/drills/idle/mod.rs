@@ -2,7 +2,7 @@
 //! without delay or loss.
 //!
 //! In a run, faults excuse a needless message or an admin request that fails. Here nothing does.
-//! Read next: `economy`, `orders`.
+//! Read next: `economy`, `admin_requests`.
 
 mod admin_requests;
 mod economy;
@@ -29,7 +29,7 @@ use crate::run::{Options, Run};
 use crate::scenario::Scenario;
 use crate::systems::engine::hooks::EngineHooks;
 
-/// The most inputs until the copies are at rest again.
+/// The maximum number of inputs until the copies are at rest again.
 const INPUTS_MAX: u32 = 100_000;
 
 #[test]

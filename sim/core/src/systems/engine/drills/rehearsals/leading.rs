@@ -24,7 +24,7 @@ use super::{Facts, Rehearsal, list};
 /// No real request has this number.
 const TICKET: RequestId = RequestId(u64::MAX);
 
-/// The most requests that a leader without a disk gets.
+/// The maximum number of requests that a leader without a disk gets.
 const STEPS_MAX: u32 = 64;
 
 /// The longest of its commands.

@@ -369,8 +369,8 @@ impl Rehearsal {
         }
     }
 
-    /// Lets so many election timeouts pass, while all voters support the node. Returns the effects
-    /// of their votes, if it has campaigned.
+    /// Lets this many election timeouts pass, while all voters support the node. Returns the
+    /// effects of their votes, if it has campaigned.
     fn elect(&mut self, timeouts: u32, voters: &[NodeId]) -> Option<Vec<Effect>> {
         let before = self.term();
         for _ in 0..timeouts {

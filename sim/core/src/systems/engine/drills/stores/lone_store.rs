@@ -19,7 +19,7 @@ use crate::disk::device::{Completed, Device};
 use crate::disk::{Disk, DiskFault, Kinds};
 use crate::entropy::v1::mix;
 
-/// The most operations until the store has nothing left to do.
+/// The maximum number of operations until the store has nothing left to do.
 const OPERATIONS_MAX: u64 = 1 << 16;
 
 /// The number of the fault that fails an operation.
@@ -142,7 +142,7 @@ impl LoneStore {
         self.settle()
     }
 
-    /// Overwrites bytes behind the store's back. These entries may lose their payloads.
+    /// Overwrites bytes without the store knowing. These entries may lose their payloads.
     pub fn damage(&mut self, write: DiskOp, entries: Vec<LogId>) -> Result<(), String> {
         self.started.push((OpId { boot: BootNumber(0), seq: 0 }, write));
         self.damaged = entries;
@@ -190,7 +190,7 @@ impl LoneStore {
         }
     }
 
-    /// Ends so many operations. Returns whether there were as many.
+    /// Ends this many operations. Returns whether there were as many.
     pub fn work(&mut self, operations: u64) -> Result<bool, String> {
         self.flush();
         for _ in 0..operations {

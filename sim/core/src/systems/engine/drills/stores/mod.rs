@@ -27,7 +27,8 @@ use self::lone_store::LoneStore;
 use self::model::entry;
 use super::copy::DiskCopy;
 use super::mishaps;
-use {crate::systems::engine::operator::rot, crate::systems::engine::operator::rot::RotPlace};
+use crate::systems::engine::operator::rot;
+use crate::systems::engine::operator::rot::RotPlace;
 
 /// The steps before the damage.
 const STEPS: u32 = 120;
