@@ -7,7 +7,7 @@
 
 use std::fmt;
 
-/// Hands the table of limits to a macro.
+/// Passes the table of limits to a macro.
 ///
 /// A row has a description, the field with type and default, the valid range, the value that bounds
 /// nothing, and the effect of the limit. [`Limits`](crate::config::Limits), [`Limit`] and the

@@ -21,12 +21,12 @@ impl Scale {
     }
 
     /// The value for a handshake; `None` if no time grows.
-    pub fn to_tell(self) -> Option<u64> {
+    pub fn to_announce(self) -> Option<u64> {
         (self.0 > BASE_NS).then_some(self.0)
     }
 
     pub fn ns(self, default_ns: u64) -> u64 {
-        self.to_tell().map_or(default_ns, |timeout_ns| {
+        self.to_announce().map_or(default_ns, |timeout_ns| {
             (default_ns / MS).saturating_mul(timeout_ns / (BASE_NS / MS))
         })
     }

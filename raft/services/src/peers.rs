@@ -1,8 +1,8 @@
 //! The other members and their room, as one of them sees them.
 //!
 //! A command that frees room would wait for ever after one that most members cannot take. So each
-//! member tells its *credit*, and a leader proposes no more than a quorum has promised. Members of
-//! older releases tell none, and count as having room.
+//! member announces its *credit*, and a leader proposes no more than a quorum has promised. Members
+//! of older releases tell none, and count as having room.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};

@@ -395,8 +395,8 @@ impl<S: StateMachine> Applier<S> {
         self.sessions.audit()
     }
 
-    /// Like [`Self::apply_entry`], for a caller that does not know the term. The state machine is
-    /// told term 0.
+    /// Like [`Self::apply_entry`], for a caller that does not know the term. The state machine gets
+    /// term 0.
     #[doc(hidden)]
     pub fn apply(&mut self, index: LogIndex, payload: &Payload) -> Outcome {
         self.apply_entry(LogId { term: Term(0), index }, payload)

@@ -254,8 +254,8 @@ impl Core {
         }
     }
 
-    /// Lets a leadership transfer give way to the next request of an operator, if its successor has
-    /// not caught up in an election timeout.
+    /// Aborts a leadership transfer for the next admin request, if its successor has not caught up
+    /// in an election timeout.
     pub(super) fn end_long_wait(&mut self, now: LocalTime, out: &mut impl Output) {
         if let Role::Leader(Leader { handover: Some(handover), .. }) = &self.role
             && self.attempt.paused_at.is_none()

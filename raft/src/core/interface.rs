@@ -72,7 +72,7 @@ pub enum Input {
     /// Consecutive entries that were read back from the store. They include the requested one,
     /// unless it is no longer in the log.
     Fetched(Vec<StoredEntry>),
-    /// News about the node's snapshots.
+    /// An event of the node's snapshots.
     Snapshot(SnapshotInput),
     /// The disk failed, and nothing more will become durable in this boot. This is the last input.
     /// A leader steps down at once, so that its waiting clients get an answer before the node

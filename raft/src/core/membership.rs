@@ -270,7 +270,7 @@ impl Core {
             Err(why) => out.push(Effect::ChangeRefused { ticket, why }),
             Ok(to) => {
                 let Role::Leader(leader) = &mut self.role else { return };
-                // A change that waits for voters gives way. Its earlier steps stay in force.
+                // A change that waits for voters is replaced. Its earlier steps stay in force.
                 if let Some(Plan { ticket, .. }) = leader.plan.replace(Plan { ticket, to }) {
                     out.push(Effect::ChangeRefused { ticket, why: ChangeError::Replaced });
                 }

@@ -452,8 +452,8 @@ impl Core {
         self.replicate(out);
     }
 
-    /// Returns whether an answer to a heartbeat has no news, and comes from a follower that a
-    /// snapshot must still repair.
+    /// Returns whether an answer to a heartbeat matches nothing new, and comes from a follower that
+    /// a snapshot must still repair.
     fn repairs(&mut self, follower: NodeId, matched: LogIndex) -> bool {
         let Role::Leader(leader) = &mut self.role else { return false };
         leader

@@ -37,7 +37,7 @@ pub struct Greeting {
 pub(crate) enum Purpose {
     /// The sender wants a greeting in return.
     Asks,
-    /// The sender has news, and wants an answer only if the receiver objects.
+    /// The sender has an update, and wants an answer only if the receiver objects.
     Tells,
     /// The sender answers a greeting.
     Answers,

@@ -268,8 +268,8 @@ impl<S: StateMachine> Node<S> {
             .map(|core| header(&self.config.raft, core, index))
     }
 
-    /// The reason why the state machine cannot continue. The one of the settings speaks for those
-    /// that are being restored.
+    /// The reason why the state machine cannot continue. During a restore, the state machine in the
+    /// settings reports it.
     #[cfg(feature = "driver")]
     #[inline]
     pub(crate) fn machine_failure(&self) -> Option<&str> {

@@ -9,7 +9,7 @@ use super::applying::{Pace, header};
 use super::persisted::Begun;
 use super::request::{Refused, Reply};
 use super::reserve::Room;
-use super::snapshots::News;
+use super::snapshots::SnapshotEvent;
 use super::{EffectSink, Node, NodePhase, Running, persisted};
 use crate::applier::{Applier, StateMachine};
 use crate::config::Config;
@@ -25,23 +25,23 @@ impl<S: StateMachine> Node<S> {
     pub(super) fn on_snapshot_event(
         &mut self,
         now: LocalTime,
-        news: News<S>,
+        news: SnapshotEvent<S>,
         out: &mut Effects<Self>,
     ) {
         match news {
-            News::Input(input) => self.step(now, core::Input::Snapshot(input), out),
-            News::Unreadable(to, last) => {
+            SnapshotEvent::Input(input) => self.step(now, core::Input::Snapshot(input), out),
+            SnapshotEvent::Unreadable(to, last) => {
                 if let NodePhase::Running(running) = &mut self.phase {
                     running.offer_another(last);
                 }
                 self.step(now, core::Input::Snapshot(SnapshotInput::Read { to, part: None }), out);
             }
-            News::Counted(counted) => self.on_counted(now, counted, out),
-            News::Dropped(last) => self.on_snapshot_dropped(last, out),
-            News::Restored(applier, header, asked) => {
+            SnapshotEvent::Counted(counted) => self.on_counted(now, counted, out),
+            SnapshotEvent::Dropped(last) => self.on_snapshot_dropped(last, out),
+            SnapshotEvent::Restored(applier, header, asked) => {
                 self.install_snapshot(now, Some(applier), &header, Some(asked), out)
             }
-            News::Taken(last) => {
+            SnapshotEvent::Taken(last) => {
                 out.observe(Observation::SnapshotTaken { last });
                 let purge_to = self.purge_to(last, self.trailing_bytes);
                 if let NodePhase::Running(running) = &mut self.phase {

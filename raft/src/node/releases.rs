@@ -24,7 +24,7 @@ pub(super) struct Lacking {
     pub(super) details: Vec<NodeId>,
     /// Members that would take a witness for a member with a state machine.
     witnesses: Vec<NodeId>,
-    /// The nodes that were met; `None` if the driver does not tell of all handshakes.
+    /// The nodes that were met; `None` if the driver does not report all handshakes.
     pub(super) met: Option<BTreeSet<NodeId>>,
     /// Members that do not greet.
     pub(super) greetings: Vec<NodeId>,

@@ -106,7 +106,7 @@ struct Light {
 
 /// An event for the node.
 #[derive(Debug)]
-pub(super) enum News<S> {
+pub(super) enum SnapshotEvent<S> {
     /// For the core.
     Input(SnapshotInput),
     /// A snapshot could not be read for a follower.
@@ -500,7 +500,7 @@ impl<S: StateMachine> Snapshots<S> {
         config: &NodeConfig<S>,
         op: OpId,
         result: &Result<DiskReply, DiskError>,
-    ) -> Option<Option<News<S>>> {
+    ) -> Option<Option<SnapshotEvent<S>>> {
         if let Some(reading) = self.sending.end_read(op) {
             return Some(Some(self.read(reading, result)));
         }
@@ -518,7 +518,7 @@ impl<S: StateMachine> Snapshots<S> {
         Some(self.written(config, result))
     }
 
-    fn piece_written(&mut self, config: &NodeConfig<S>, is_ok: bool) -> Option<News<S>> {
+    fn piece_written(&mut self, config: &NodeConfig<S>, is_ok: bool) -> Option<SnapshotEvent<S>> {
         let draft = self.draft.as_mut()?;
         if !is_ok && draft.has_file
             || matches!(&draft.source, Source::State(saving, _) if saving.has_failed())
@@ -529,15 +529,19 @@ impl<S: StateMachine> Snapshots<S> {
         if arriving.written(config).is_ok() { None } else { Some(self.give_up_damaged()) }
     }
 
-    fn read(&mut self, reading: Reading, result: &Result<DiskReply, DiskError>) -> News<S> {
+    fn read(
+        &mut self,
+        reading: Reading,
+        result: &Result<DiskReply, DiskError>,
+    ) -> SnapshotEvent<S> {
         let Wanted { to, last, offset } = reading.part;
         if let Some((step, file_bytes)) = reading.of_stream {
             let Some(bytes) = self.streams.take(&step) else {
                 self.streams.remove(last);
-                return News::Unreadable(to, last);
+                return SnapshotEvent::Unreadable(to, last);
             };
             let part = Some(Box::new(SnapshotPart { last, file_bytes, offset, bytes }));
-            return News::Input(SnapshotInput::Read { to, part });
+            return SnapshotEvent::Input(SnapshotInput::Read { to, part });
         }
 
         let file_bytes =
@@ -554,17 +558,17 @@ impl<S: StateMachine> Snapshots<S> {
             }
             _ => {
                 self.want_file(LogIndex(1)); // Another snapshot must take its place.
-                return News::Unreadable(to, last);
+                return SnapshotEvent::Unreadable(to, last);
             }
         };
-        News::Input(SnapshotInput::Read { to, part })
+        SnapshotEvent::Input(SnapshotInput::Read { to, part })
     }
 
     fn written(
         &mut self,
         config: &NodeConfig<S>,
         result: &Result<DiskReply, DiskError>,
-    ) -> Option<News<S>> {
+    ) -> Option<SnapshotEvent<S>> {
         if self.removes {
             return None; // A file that could not be removed stays until the next boot.
         }
@@ -579,7 +583,7 @@ impl<S: StateMachine> Snapshots<S> {
         }
 
         let Some(draft) = self.draft.as_mut() else {
-            return self.streams.count().map(News::Counted);
+            return self.streams.count().map(SnapshotEvent::Counted);
         };
         let Ok(reply) = result else { return Some(self.give_up()) };
 
@@ -593,7 +597,7 @@ impl<S: StateMachine> Snapshots<S> {
                 let Source::Leader(arriving) = &mut draft.source else {
                     self.draft = None;
                     self.reserve.want();
-                    return Some(News::Taken(last));
+                    return Some(SnapshotEvent::Taken(last));
                 };
                 match arriving.take_restored() {
                     Some(restored) => return self.restored(config, restored),
@@ -614,26 +618,28 @@ impl<S: StateMachine> Snapshots<S> {
         &mut self,
         config: &NodeConfig<S>,
         (header, applier): Restored<S>,
-    ) -> Option<News<S>> {
+    ) -> Option<SnapshotEvent<S>> {
         let Source::Leader(arriving) = self.draft.take()?.source else { return None };
         // A damaged snapshot may be newer, and would be retained in place of this one.
         self.garbage.extend(self.kept.take_damaged_after(header.last).into_iter().map(file_name));
         self.schedule = Schedule::after(config, header.last.index);
         self.light = self.light.take().map(|_| Light::default());
         self.reserve.want();
-        Some(News::Restored(applier, header, arriving.asked))
+        Some(SnapshotEvent::Restored(applier, header, arriving.asked))
     }
 
     /// Gives a leader's snapshot up, and tells the leader that nobody can read it.
-    fn give_up_damaged(&mut self) -> News<S> {
+    fn give_up_damaged(&mut self) -> SnapshotEvent<S> {
         if let Some(Draft { last, source: Source::Leader(arriving), .. }) = &self.draft {
             self.answer = Some(SnapshotInput::Damaged { asked: arriving.asked, last: *last });
         }
         self.give_up()
     }
 
-    fn give_up(&mut self) -> News<S> {
-        let Some(draft) = self.draft.take() else { return News::Dropped(LogId::default()) };
+    fn give_up(&mut self) -> SnapshotEvent<S> {
+        let Some(draft) = self.draft.take() else {
+            return SnapshotEvent::Dropped(LogId::default());
+        };
         if matches!(draft.step, Step::Restore(_)) {
             self.kept.forget(draft.last); // It is damaged.
         }
@@ -653,7 +659,7 @@ impl<S: StateMachine> Snapshots<S> {
         } else {
             self.reserve.want()
         }
-        News::Dropped(draft.last)
+        SnapshotEvent::Dropped(draft.last)
     }
 
     /// Returns whether there are more snapshots than the retained ones.
@@ -764,7 +770,7 @@ impl<S: StateMachine> Snapshots<S> {
         config: &NodeConfig<S>,
         old: &Applier<S>,
         follows: bool,
-    ) -> Option<News<S>> {
+    ) -> Option<SnapshotEvent<S>> {
         let is_idle = !self.is_writing();
         let Draft { step: Step::Persist, source: Source::Leader(arriving), .. } =
             self.draft.as_mut().filter(|_| is_idle)?

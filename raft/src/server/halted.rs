@@ -15,7 +15,7 @@ use crate::store::log_store::MARKER;
 use crate::store::names::Owner;
 use crate::types::NodeId;
 
-/// The remedy for a handle whose own folder is lost. The folder at hand may be the last copy of the
+/// The remedy for a handle whose own folder is lost. The present folder may be the last copy of the
 /// data, so it is kept in each case.
 pub(in crate::server) const REJOIN: &str = "ask the other members with `squallctl status`: if they \
                                             have a leader, move this member's data aside, and the \

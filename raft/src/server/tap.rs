@@ -69,7 +69,7 @@ pub trait Tap<S: StateMachine>: Send + 'static {
 /// Ignores everything.
 impl<S: StateMachine> Tap<S> for () {}
 
-/// Hands every observation to `tracing`, with the target `squall`. Observations that each request
+/// Passes every observation to `tracing`, with the target `squall`. Observations that each request
 /// causes have the level `trace`, the others `debug`.
 ///
 /// The server logs messages for operators itself, without this tap.

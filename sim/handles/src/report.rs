@@ -86,7 +86,7 @@ pub enum Report {
     },
     /// The builder has returned the handle.
     Serves,
-    /// The words for a step of a user's code, and the violation that it reveals.
+    /// The text for a step of a user's code, and the violation that it reveals.
     Own(String, Option<Box<Caught>>),
     Exits(Exit),
     Call(calls::Report),

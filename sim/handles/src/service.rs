@@ -153,7 +153,7 @@ pub trait Script {
     fn work(&mut self, turn: Turn<'_>, operation: &plan::Operation, version: u32)
     -> (Work, String);
 
-    /// Hears the answer to a command or a query. `key` is that of its operation.
+    /// Records the answer to a command or a query. `key` is that of its operation.
     fn heard(&mut self, key: u64, work: (&Bytes, &str), answer: (&Bytes, &str));
 }
 
@@ -183,7 +183,7 @@ pub trait Reference {
         false
     }
 
-    /// Hears that a client has read the present state.
+    /// Records that a client has read the present state.
     fn read(&mut self, _query: &[u8]) -> Result<(), Broken> {
         Ok(())
     }

@@ -74,7 +74,7 @@ impl Objects {
             }
         }
 
-        // A missing lease is told first, as in etcd.
+        // A missing lease is reported first, as in etcd.
         revisions?;
         // The lookups are needless if all puts fit as new keys.
         let old_bytes = |op: &Op| {

@@ -96,8 +96,8 @@ impl RawNode {
         self.pending.operator_outcomes.pop_front()
     }
 
-    /// Tells the outcome of a leadership transfer by the next leader, if it is known in time. The
-    /// old leader often learns of the later term before it learns who campaigns, because the
+    /// Infers the outcome of a leadership transfer from the next leader, if it is known in time.
+    /// The old leader often learns of the later term before it learns who campaigns, because the
     /// request for its vote waits for a disk.
     fn settle_lost_transfer(&mut self) {
         let leader = self.core.leader();

@@ -82,7 +82,7 @@ struct Checkpoint {
     matched: LogIndex,
 }
 
-/// The things that were sent before a heartbeat, and are missing in its answer.
+/// The messages that were sent before a heartbeat, and are missing in its answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Missing {
     /// Appends, with the lowest and the highest index that a check may ask for.
@@ -212,7 +212,7 @@ impl Progress {
         }
     }
 
-    /// True if a rejection of `prev` is news in this session.
+    /// True if a rejection of `prev` is new in this session.
     #[must_use]
     pub fn rejection_is_news(&self, prev: LogIndex) -> bool {
         match self.mode {

@@ -20,12 +20,12 @@ pub(super) struct SnapshotTransfer {
     file_bytes: u64,
     /// The length of the longest part.
     part_bytes: u64,
-    /// The maximum number of bytes in flight, unless a single part is longer. The follower tells
+    /// The maximum number of bytes in flight, unless a single part is longer. The follower reports
     /// it. Older releases take one part at a time. It is halved with each loss, because the link
     /// may have no room for this many parts.
     room_bytes: u64,
     is_reading: bool,
-    /// The number of heartbeats that were answered since the last news of a part.
+    /// The number of heartbeats that were answered since a part last made progress.
     heartbeats: u32,
     /// The number of answered heartbeats after which the parts in flight count as lost. It doubles
     /// with each loss, because a part takes long on a slow link. For the same reason, it begins at
@@ -97,7 +97,7 @@ impl SnapshotTransfer {
         lost
     }
 
-    /// Continues at an offset. What is in flight counts no more.
+    /// Continues at an offset. Messages in flight no longer count.
     const fn go_to(&mut self, offset: u64) {
         (self.offset, self.next, self.is_reading, self.heartbeats) = (offset, offset, false, 0);
     }
@@ -264,7 +264,7 @@ impl Progress {
         is_wanted
     }
 
-    /// Notes that the follower wants the part at an offset. False if it is no news.
+    /// Notes that the follower wants the part at an offset. Returns false if that was known.
     pub fn part_arrived(&mut self, offset: u64) -> bool {
         let Mode::Snapshot(shipment) = &mut self.mode else { return false };
         if shipment.offset == offset {

@@ -17,7 +17,7 @@ use crate::types::{Incarnation, LogIndex, NodeId, Peer};
 /// The relation of this node to another one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Relation<'a> {
-    /// Nothing speaks against the same cluster.
+    /// Both nodes appear to belong to the same cluster.
     Same,
     /// The same cluster, which began with these members. This node did not know that yet.
     Learns(&'a Configuration),
@@ -62,7 +62,7 @@ pub(super) fn compare<'a>(
 
 /// Returns whether a bootstrapper by an older release shows that another bootstrapper is of a
 /// second cluster. Its settings alone may have been edited, and its members alone may lack a
-/// bootstrapper that was removed, so both must speak against the other one.
+/// bootstrapper that was removed, so both must contradict the other node.
 fn excludes(
     (older, members, first): (Peer, &Configuration, &Configuration),
     (other, theirs): (Peer, &Configuration),

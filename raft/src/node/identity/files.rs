@@ -27,7 +27,7 @@ fn name(which: usize) -> FileName {
     IDENTITY_NAMES[which].into()
 }
 
-/// News may take one part in this many of the disk's time.
+/// Updates that are not urgent may use a twentieth of the disk's time.
 const SHARE: u64 = 20;
 
 /// A write in flight.
@@ -35,7 +35,7 @@ const SHARE: u64 = 20;
 struct Write {
     op: OpId,
     began: LocalTime,
-    /// The operation of the log that was in flight then.
+    /// The log operation that was in flight when this write began.
     after: Option<OpId>,
 }
 
@@ -45,7 +45,7 @@ pub(super) struct Files {
     /// The file that does not hold the newest durable record.
     older: usize,
     in_flight: Option<Write>,
-    /// News that can wait are not written before this time.
+    /// Updates that can wait are not written before this time.
     rests_until: LocalTime,
     /// True if the record has changed since the last write began, or if that write failed.
     pub is_behind: bool,

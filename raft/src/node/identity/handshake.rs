@@ -39,7 +39,7 @@ pub(in crate::node) struct Identity {
     /// The members whose messages all count, with their tags.
     counting: Vec<(NodeId, BootNumber)>,
     pub(super) contacts: Vec<Contact>,
-    /// The time of the next news.
+    /// The time of the next update.
     due: LocalTime,
     /// The index of the members by which the greetings were judged, and the term then. `None` asks
     /// for another look.
@@ -66,7 +66,7 @@ pub(super) struct Contact {
     pub(super) reported: Option<BootNumber>,
     /// True if it has answered since this node's claims changed last.
     pub(super) has_answered: bool,
-    /// The news that it was told last.
+    /// The last update that was sent to it.
     told: (Position, Option<(LogIndex, u64)>),
     /// The time of the last question to it, and the number of its messages that have led to one.
     asked: Option<(LocalTime, u32)>,
@@ -115,7 +115,7 @@ impl Identity {
             || self.judged_by != Some((core.present_members().0, core.hard_state().term))
     }
 
-    /// Handles the completion of a write. A failed one is repeated with the next news. Returns
+    /// Handles the completion of a write. A failed one is repeated with the next update. Returns
     /// whether it shows that the disk works for the log.
     pub(super) fn written(
         &mut self,
@@ -147,7 +147,7 @@ impl Identity {
         &mut self.contacts[at]
     }
 
-    /// Follows the log, and sends the news if they are due. Returns a member whose renewal this
+    /// Follows the log, and sends an update if one is due. Returns a member whose renewal this
     /// leader should repeat.
     pub(super) fn refresh<S: StateMachine>(
         &mut self,
@@ -457,8 +457,8 @@ impl Identity {
             let is_earlier = |heard: &Greeting| {
                 heard.history.starts.iter().rev().skip(1).any(|start| start.tag == tag)
             };
-            // A late greeting of an earlier start is no news for an operator. If that start still
-            // runs, it says why it halts.
+            // A late greeting of an earlier start is not worth a warning. If that start still runs,
+            // it says why it halts.
             if !contact.heard.as_ref().is_some_and(|(heard, ..)| is_earlier(heard))
                 && contact.reported.replace(tag) != Some(tag)
             {
@@ -479,8 +479,8 @@ impl Identity {
         Ok(true)
     }
 
-    /// Hears a start of a node from now on, or none. The flag says whether its votes and
-    /// acknowledgements count.
+    /// Accepts the messages of one start of a node from now on, or of none. The flag says whether
+    /// its votes and acknowledgements count.
     pub(super) fn admit<S: StateMachine>(
         &mut self,
         node: NodeId,

@@ -8,8 +8,8 @@
 //!   which all its messages bear.
 //! - A node drops the messages of a start until it has judged a [greeting](crate::greeting) of that
 //!   start.
-//! - Members greet at each start, and once in each longest election timeout while they have news.
-//!   They keep each other's last greeting on their disks.
+//! - Members greet at each start, and once in each longest election timeout while they have
+//!   updates. They keep each other's last greeting on their disks.
 //! - A node whose folder lacks a start or more than one batch of that memory is refused. It notes
 //!   that in its folder, and halts.
 //! - A node that has lost only its last batch is told so, and catches up (`core/losses.rs`).
@@ -221,7 +221,7 @@ impl<S: StateMachine> Node<S> {
         }
     }
 
-    /// Sends the news and saves the memory if that is due. The node needs no timer of its own for
+    /// Sends an update and saves the memory if that is due. The node needs no timer of its own for
     /// this, because each role has a timer or hears heartbeats.
     #[inline(always)]
     pub(super) fn keep_in_touch(&mut self, now: LocalTime, out: &mut Effects<Self>) {

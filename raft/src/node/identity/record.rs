@@ -107,7 +107,7 @@ impl Record {
                 config.membership.clone(),
             );
             // Settings may have been edited since the members changed, so only those of an
-            // unchanged cluster tell its bootstrap.
+            // unchanged cluster show how it was bootstrapped.
             let changes = |(_, payload): (_, View<&Payload>)| {
                 matches!(payload, View::Ready(Payload::Configuration(_)))
             };

@@ -1,7 +1,7 @@
 //! Finds out who listens at an address, or at all addresses of a list.
 //!
-//! A server tells its cluster and id even to a client that has guessed wrong, so the question is a
-//! client's handshake. A node that belongs to no cluster answers with boot number 0, which no
+//! A server reveals its cluster and id even to a client that has guessed wrong, so the question is
+//! a client's handshake. A node that belongs to no cluster answers with boot number 0, which no
 //! server has.
 //!
 //! Not here: the answer of a starting node ([`crate::server::handle::bootstrap::responder`]), and

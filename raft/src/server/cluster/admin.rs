@@ -471,10 +471,10 @@ impl<E: Env> ClusterClient<E> {
         })
     }
 
-    /// Returns whether a member is known to have a handle, and so to tell its status.
+    /// Returns whether a member is known to have a handle, and so to report its status.
     fn is_handle(&self, member: &Member<E>) -> bool {
         matches!(member.link, Link::Local(..))
-            || self.shared.cluster_pin.has_told_address(member.options.node)
+            || self.shared.cluster_pin.has_announced_address(member.options.node)
     }
 
     /// The members, with every change that was committed before this call.

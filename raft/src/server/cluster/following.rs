@@ -136,8 +136,7 @@ impl<E: Env> ClusterClient<E> {
         Ok(client)
     }
 
-    /// A client within a member's process. That member's [status](Self::follow) tells it the
-    /// others.
+    /// A client within a member's process. That member's [status](Self::follow) names the others.
     pub(in crate::server) fn within_member(
         env: E,
         options: Options,

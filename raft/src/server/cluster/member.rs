@@ -12,7 +12,7 @@ use crate::server::env::tasks::Boxed;
 use crate::server::queues::fence::Fence;
 use crate::types::NodeId;
 
-/// Hands a request to a server in this process. Returns `None` if that server has ended.
+/// Passes a request to a server in this process. Returns `None` if that server has ended.
 pub(in crate::server) type Local =
     Box<dyn Fn(Request, Option<Fence>) -> Option<Boxed<'static, Reply>> + Send + Sync>;
 

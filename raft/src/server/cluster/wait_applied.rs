@@ -3,7 +3,7 @@
 //!
 //! One task of the client asks one member for the next entry, however many callers wait. So they
 //! take no places from other requests, and a caller that is not polled delays nobody. The task
-//! stays with a member as long as that one has news.
+//! stays with a member as long as that one applies new entries.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};

@@ -77,7 +77,7 @@ impl Window {
     /// The first awaited number, which a command carries whenever it is sent.
     pub(super) fn first_awaited(&self, number: Number) -> u64 {
         let first = self.awaited.first().filter(|_| self.session == Some(number.session));
-        // Nothing is known about the other numbers of a session that is gone.
+        // After a session has expired, we no longer know which of its commands are outstanding.
         first.copied().unwrap_or(1).min(number.sequence)
     }
 }

@@ -1,9 +1,9 @@
 //! Keeps the connections of a client with one cluster, and decides whether two members belong
 //! together.
 //!
-//! The id of a cluster does not tell that. A cluster may be bootstrapped anew under a fixed id, and
-//! a restored folder may be started on several machines. So the first member draws a random
-//! *origin*, which joining nodes take over. Plain servers and folders of 37f09a7 have none.
+//! The cluster id does not show that. A cluster may be bootstrapped anew under a fixed id, and a
+//! restored folder may be started on several machines. So the first member draws a random *origin*,
+//! which joining nodes take over. Plain servers and folders of 37f09a7 have none.
 //!
 //! Not here: what a member does when it meets a copy of itself
 //! (`handle/bootstrap/split_detection.rs`).
@@ -64,8 +64,8 @@ impl ClusterPin {
         Self { entrances: (!entrances.is_empty()).then(|| entrances.into()), ..self }
     }
 
-    /// Returns whether the last handshake of a member had its address. Only handles tell it.
-    pub fn has_told_address(&self, node: NodeId) -> bool {
+    /// Returns whether the last handshake of a member had its address. Only handles report it.
+    pub fn has_announced_address(&self, node: NodeId) -> bool {
         lock(&self.met).get(&node).is_some_and(|(_, address)| address.is_some())
     }
 

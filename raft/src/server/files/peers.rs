@@ -57,7 +57,7 @@ impl PeersPlace for InFolder {
 pub(in crate::server) struct PeersFile {
     place: Arc<dyn PeersPlace>,
     known: Addresses,
-    /// The last error, so that it is told once.
+    /// The last error, so that it is logged once.
     told: Option<String>,
 }
 

@@ -107,7 +107,7 @@ where
         To::Client { is_refused } => {
             let told = Introduction {
                 address,
-                election_timeout_ns: profile.scale.to_tell(),
+                election_timeout_ns: profile.scale.to_announce(),
                 is_full: is_refused,
                 ..told
             };

@@ -1,4 +1,4 @@
-//! The peers of a server: those of its settings, and the members whose addresses stand in the log.
+//! The peers of a server: those of its settings, and the members whose addresses are in the log.
 //!
 //! Only members are dialled. A peer that is no longer a member may still connect, because it may
 //! not know of its removal.

@@ -23,7 +23,6 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use super::fence::Fence;
 use crate::node::request::Reply;
 use crate::process::RequestId;
-use crate::server::env::Env;
 use crate::server::limits::Limits;
 use crate::server::stats::{Counters, add};
 

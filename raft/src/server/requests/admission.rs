@@ -18,7 +18,7 @@ use crate::process::{DiskOp, OpId};
 use crate::server::env::Env;
 use crate::server::queues::answers::{Answer, ReplyTo};
 use crate::server::queues::waiting::Asked;
-use crate::server::shared_node::gate::{Check, Gate, Passage};
+use crate::server::shared_node::gate::{Check, Passage};
 use crate::server::shared_node::{SharedNode, space};
 
 /// A request that is too new waits this long, because the last member may have been upgraded a

@@ -52,7 +52,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         }
     }
 
-    /// Hands all waiting requests to the node, including those of other tasks. Does nothing if
+    /// Passes all waiting requests to the node, including those of other tasks. Does nothing if
     /// another task has done so meanwhile.
     pub(in crate::server) fn serve_accepted(&self) {
         // After a panic this guard takes the lock, so it must be dropped after the lock's own

@@ -18,7 +18,6 @@ use crate::server::queues::answers::{Answer, ReplyTo};
 use crate::server::queues::breaker::State;
 use crate::server::queues::waiting::Asked;
 use crate::server::shared_node::SharedNode;
-use crate::server::shared_node::gate::Gate;
 use crate::status::{Breaker, Problem, ProblemKind, Status};
 use crate::store::snapshot::file_name;
 use crate::types::{LogId, LogIndex, NodeId, SessionId};
@@ -96,7 +95,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         status
     }
 
-    /// Shows a problem in the status, or ends it. The log tells of its beginning and its end.
+    /// Shows a problem in the status, or ends it. Its beginning and its end are logged.
     pub(in crate::server) fn note_problem(&self, kind: ProblemKind, text: Option<String>) {
         let (problems, node) = (&mut *lock(&self.problems), self.me.0);
         match (problems.remove(&kind), &text) {

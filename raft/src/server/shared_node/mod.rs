@@ -42,7 +42,7 @@ use tokio::sync::{Notify, Semaphore, mpsc};
 
 use self::applying::words_of;
 use self::profile::{BackupReads, Profile};
-use self::report::{Leadership, News, Span};
+use self::report::{LeaderEvent, Leadership, Span};
 use super::env::{AboutDisk, Env};
 use super::halted::Halted;
 use super::limits::Limits;
@@ -299,7 +299,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         TellOfPanic(&self.changed, &self.back)
     }
 
-    /// Hands the node an input.
+    /// Passes an input to the node.
     pub(super) fn handle(&self, input: Input<Node<S>>) {
         // Declared before the lock, so that it is dropped after it. A task that waits for the
         // node's end then finds it halted.
@@ -532,7 +532,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
 
         match state.leadership.look(now, core.hard_state().term, core.leader()) {
             None => {}
-            Some(News::Leads { leader, term, after_ns }) => {
+            Some(LeaderEvent::Leads { leader, term, after_ns }) => {
                 let after = Span(after_ns);
                 tracing::info!(
                     target: "squall",
@@ -540,7 +540,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
                     "node {leader} leads term {term}, after {after} without a leader"
                 );
             }
-            Some(News::Leaderless) => self.leaderless.notify_one(),
+            Some(LeaderEvent::Leaderless) => self.leaderless.notify_one(),
         }
     }
 
@@ -559,7 +559,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         self.back.notify_all();
     }
 
-    /// Halts the node unless it has halted already. The words follow the reason in the message.
+    /// Halts the node unless it has halted already. The details follow the reason in the message.
     pub(super) fn halt_because(&self, reason: HaltReason, words: String) {
         let state = &mut *self.state();
         if state.halted.is_none() {

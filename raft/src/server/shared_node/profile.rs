@@ -21,15 +21,15 @@ type CopyCall = (String, Option<u64>);
 pub(in crate::server) struct Profile {
     pub name: Option<String>,
     pub machine: Option<String>,
-    /// The address at which the others reach this member. Its handshakes tell it.
+    /// The address at which the others reach this member. Its handshakes carry it.
     pub address: Option<String>,
     /// See [`Status::origin`].
     pub origin: Option<u64>,
     /// See [`Status::start`].
     pub start: Option<u64>,
-    /// A digest of the list of `join`. Its handshakes tell it.
+    /// A digest of the list of `join`. Its handshakes carry it.
     pub list: Option<u64>,
-    /// The server fills it in. Its handshakes tell it to clients.
+    /// The server fills it in. Its handshakes carry it to clients.
     pub scale: Scale,
     /// See [`Builder::voters`](crate::Builder::voters).
     pub voters: Option<usize>,

@@ -195,7 +195,7 @@ struct Trip<E> {
 }
 
 impl<E: Env> Trip<E> {
-    /// Returns the output of each query that was answered, or the words of its panic.
+    /// Returns the output of each query that was answered, or the message of its panic.
     fn run(mut self, machine: &impl StateMachine) -> Vec<Result<Bytes, String>> {
         let mut outputs = Vec::with_capacity(self.queries.len());
         for (_, query) in &self.queries {

@@ -35,7 +35,7 @@ pub(in crate::server) struct Leadership {
 
 /// A change that is worth a log line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::server) enum News {
+pub(in crate::server) enum LeaderEvent {
     /// There is a new leader, or the leader has a new term.
     Leads {
         leader: NodeId,
@@ -66,7 +66,7 @@ impl Leadership {
         now: LocalTime,
         term: Term,
         leader: Option<NodeId>,
-    ) -> Option<News> {
+    ) -> Option<LeaderEvent> {
         match (self.leads, leader) {
             (Some(known), Some(leader)) if known == (term, leader) => None,
             (None, None) if now < self.lost_at.plus_ns(self.told_after_ns) => None,
@@ -75,7 +75,12 @@ impl Leadership {
     }
 
     #[cold]
-    fn change(&mut self, now: LocalTime, term: Term, leader: Option<NodeId>) -> Option<News> {
+    fn change(
+        &mut self,
+        now: LocalTime,
+        term: Term,
+        leader: Option<NodeId>,
+    ) -> Option<LeaderEvent> {
         let is_lost = leader.is_none() && self.leads.is_none();
         if self.leads.is_some() {
             (self.lost_at, self.told_after_ns) = (now, self.timeout_ns);
@@ -83,10 +88,10 @@ impl Leadership {
         self.leads = leader.map(|leader| (term, leader));
         if is_lost {
             self.told_after_ns = self.told_after_ns.saturating_mul(2);
-            return Some(News::Leaderless);
+            return Some(LeaderEvent::Leaderless);
         }
         let after_ns = now.0.saturating_sub(self.lost_at.0);
-        leader.map(|leader| News::Leads { leader, term, after_ns })
+        leader.map(|leader| LeaderEvent::Leads { leader, term, after_ns })
     }
 }
 
@@ -225,12 +230,16 @@ mod tests {
             leadership.look(LocalTime(ms * MS), Term(term), leader.map(NodeId))
         };
         let leads = |leader, term, after_ms| {
-            Some(News::Leads { leader: NodeId(leader), term: Term(term), after_ns: after_ms * MS })
+            Some(LeaderEvent::Leads {
+                leader: NodeId(leader),
+                term: Term(term),
+                after_ns: after_ms * MS,
+            })
         };
         assert_eq!(look(1_499, 1, None), None);
-        assert_eq!(look(1_500, 1, None), Some(News::Leaderless));
+        assert_eq!(look(1_500, 1, None), Some(LeaderEvent::Leaderless));
         assert_eq!(look(2_999, 2, None), None);
-        assert_eq!(look(3_000, 2, None), Some(News::Leaderless));
+        assert_eq!(look(3_000, 2, None), Some(LeaderEvent::Leaderless));
         assert_eq!(look(5_999, 2, None), None);
         assert_eq!(look(6_000, 3, Some(2)), leads(2, 3, 6_000));
         assert_eq!(look(20_000, 3, Some(2)), None);
@@ -238,6 +247,6 @@ mod tests {
         assert_eq!(look(20_200, 4, None), None);
         assert_eq!(look(20_700, 5, Some(1)), leads(1, 5, 500));
         assert_eq!(look(30_000, 5, None), None);
-        assert_eq!(look(31_500, 6, None), Some(News::Leaderless), "each absence anew");
+        assert_eq!(look(31_500, 6, None), Some(LeaderEvent::Leaderless), "each absence anew");
     }
 }

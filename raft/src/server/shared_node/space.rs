@@ -28,7 +28,7 @@ pub trait Space: fmt::Debug + Send + Sync + RefUnwindSafe {
     fn may_receive(&self, snapshot_bytes: u64) -> bool;
 
     /// Fits the settings of a [`Machine`](crate::Machine) to its volume at a start, if the
-    /// environment tells its usage.
+    /// environment reports its usage.
     fn fit(&self, _disk: &DiskUsage, _config: &mut Config) {}
 
     /// Answers a query that is not a command of a [`Machine`](crate::Machine). So members can ask

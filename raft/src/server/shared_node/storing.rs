@@ -67,7 +67,7 @@ impl<S: StateMachine> NodeState<S> {
         ops
     }
 
-    /// Hands the node's new operations to the log store, if there is one.
+    /// Passes the node's new operations to the log store, if there is one.
     #[inline]
     pub(super) fn queue_log_ops(&mut self) {
         let Some(queue) = &self.log_queue else { return };

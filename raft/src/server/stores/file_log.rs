@@ -250,7 +250,7 @@ impl Open {
             .map_err(|error| self.explain(StoreError::Disk { doing: "replacing a file", error }))
     }
 
-    /// Adds the words of the operating system to a failure of the disk.
+    /// Adds the operating system's message to a failure of the disk.
     fn explain(&self, error: StoreError) -> io::Error {
         match (&error, self.files.last_failure()) {
             (StoreError::Disk { .. }, Some(failure)) => io::Error::other(failure.to_string()),

@@ -27,8 +27,8 @@ pub const ENTRY_BYTES: u64 = 64;
 /// Bytes that a message takes at most besides its entries.
 pub const ENVELOPE_BYTES: u64 = 256;
 
-/// The kinds of messages that this release knows: the highest tag of a kind. Members tell it each
-/// other, and send nothing that the other side does not know.
+/// The kinds of messages that this release knows: the highest tag of a kind. Members exchange it,
+/// and send nothing that the other side does not know.
 pub const KINDS: u64 = 29;
 
 /// The kinds of the first release whose members greet each other.

@@ -75,7 +75,7 @@ impl Pieces {
         reader.offset() + self.held.len() as u64
     }
 
-    /// Hands the held bytes to the caller.
+    /// Passes the held bytes to the caller.
     pub(super) fn take_held(&mut self) -> Vec<u8> {
         std::mem::take(&mut self.held)
     }

@@ -11,7 +11,7 @@ use crate::process::{DiskError, DiskOp, DiskReply, OpId};
 use crate::store::{Output, StoreError, StoreEvent};
 
 impl Wal {
-    /// Hands an operation to the disk, unless it is a sync of the folder and must wait for another
+    /// Passes an operation to the disk, unless it is a sync of the folder and must wait for another
     /// one.
     #[inline]
     pub(super) fn issue(&mut self, op: OpId, what: DiskOp, out: &mut impl Output) {

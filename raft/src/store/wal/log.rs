@@ -259,7 +259,7 @@ impl Log {
     }
 
     /// The next operation that writes lost payloads, if none is in flight.
-    pub(super) fn mend(&mut self, options: &Options) -> Option<DiskOp> {
+    pub(super) fn next_repair(&mut self, options: &Options) -> Option<DiskOp> {
         match self.repairs.as_mut()?.next(
             &self.places,
             &self.closed,

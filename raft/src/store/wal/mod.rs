@@ -217,7 +217,7 @@ impl Wal {
         if self.repairs.is_none()
             && let WalState::Open(log) = &mut self.state
             && log.repairs.is_some()
-            && let Some(op) = log.mend(&self.options)
+            && let Some(op) = log.next_repair(&self.options)
         {
             self.repairs = Some(self.start_background_op(op, out));
         }

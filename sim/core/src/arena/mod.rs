@@ -179,7 +179,7 @@ pub trait Arena<P: Process>: Sized {
         Some(self.with_process(node, |_| Status::Up).unwrap_or(Status::Down))
     }
 
-    /// The time on a node's clock. `None` if the arena does not tell it.
+    /// The time on a node's clock. `None` if the arena does not report it.
     fn local_now(&self, _node: NodeId) -> Option<LocalTime> {
         None
     }
@@ -346,7 +346,7 @@ pub trait Arena<P: Process>: Sized {
         observer: &mut impl Observer<P>,
     ) -> bool;
 
-    /// Hands a client's request to the driver's client of the whole cluster, which asks one node
+    /// Passes a client's request to the driver's client of the whole cluster, which asks one node
     /// after the other. One [`Step::Reply`] brings the outcome: an answer, a refusal if the request
     /// had no effect, or that its effect is unknown. An arena without the driver does nothing.
     fn request_of_cluster(

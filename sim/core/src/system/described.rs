@@ -1,4 +1,4 @@
-//! The words for a process and its events, and the facts by which a trace finds causes.
+//! The text for a process and its events, and the facts by which a trace finds causes.
 //!
 //! Not here: the lines of a trace ([`crate::run::text`]), and the search for causes
 //! (`run::record::causes`).
@@ -48,7 +48,7 @@ pub enum Waits {
     Refusal,
     /// The message asks for a vote, once the sender's campaign is durable.
     Campaign,
-    /// The message tells of the commit of this index.
+    /// The message carries the commit of this index.
     Commit(u64),
     /// The message answers this question, once the sender's disk has synced.
     Answer(Question),

@@ -86,7 +86,7 @@ pub trait Hooks<S: System>: Clone {
         true
     }
 
-    /// Hears of a moment.
+    /// Called at each moment that a [`Notice`] names.
     fn notice(&mut self, cx: &mut Context<'_, S>, notice: Notice<'_, S>);
 
     /// Returns whether the run may take a step.

@@ -2,7 +2,7 @@
 //!
 //! A run owns the arena, the faults, the clients and the phases. A [`System`] supplies its
 //! processes, the protocol of its clients ([`Caller`]), an observer with its checks ([`Judging`],
-//! [`Check`]), and the words for its events ([`Described`]). A run calls the system's [`Hooks`] at
+//! [`Check`]), and the texts for its events ([`Described`]). A run calls the system's [`Hooks`] at
 //! fixed points. They see a [`Context`], and never the run or its arena.
 //!
 //! The traits are public only because public functions name them. `squall-sim` does not export

@@ -19,7 +19,7 @@ use crate::events::What;
 use crate::network::{Fate, Passage};
 
 impl<P: Process> World<P> {
-    /// Hands an input to a process and carries out the resulting effects. The node must be up.
+    /// Passes an input to a process and carries out the resulting effects. The node must be up.
     #[inline(always)]
     pub(super) fn step_node(
         &mut self,

@@ -14,7 +14,7 @@ pub struct NodeLook<'a, P> {
     pub node: NodeId,
     /// The state of its process.
     pub status: Status,
-    /// The time on its clock. `None` if the arena does not tell it.
+    /// The time on its clock. `None` if the arena does not report it.
     pub local: Option<LocalTime>,
     /// Its process. `None` if the node is down or has only begun to start.
     pub process: Option<&'a P>,

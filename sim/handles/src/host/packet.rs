@@ -17,7 +17,7 @@ use crate::systems::engine::words::{Answered, Payloads, Requested};
 pub(super) enum Kind {
     Connect,
     Accept,
-    /// Without bytes, it tells that the sender has room again.
+    /// Without bytes, it signals that the sender has room again.
     Data,
     /// The last bytes, if there are any.
     Close,

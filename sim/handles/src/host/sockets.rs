@@ -142,7 +142,7 @@ impl Sockets {
     }
 }
 
-/// Hands a new connection to the listener at its port. Returns false if there is none.
+/// Passes a new connection to the listener at its port. Returns false if there is none.
 fn accept(host: &Arc<Host>, end: &End, number: u64) -> bool {
     let ports = &mut *lock(&host.ports);
     let Some(port) = ports.iter_mut().find(|port| port.number == split(&end.connection.address).1)

@@ -293,7 +293,7 @@ impl Operator {
                 (_, Some(mut copy)) if may_lose && self.is_noticed(cx, machine, &copy) => {
                     copy.lose_unsynced();
                     self.put(cx, machine, copy, Kind::Impostor);
-                    cx.slipped(NodeId(machine), fault, kind, true);
+                    cx.note_operator_error(NodeId(machine), fault, kind, true);
                 }
                 _ => {
                     cx.excuses(Excuse::UndetectableMistake, may_lose);

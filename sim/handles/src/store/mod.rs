@@ -47,7 +47,7 @@ impl Command {
     }
 }
 
-/// The words of a command that panics.
+/// The message of a command that panics.
 pub const PANIC: &str = "this program has a defect";
 
 /// The defects that a command leaves in the state. The first one hides the second.
@@ -238,7 +238,7 @@ impl Script for Seen {
         let text = |bytes: Bytes| String::from_utf8_lossy(&bytes).into_owned();
 
         // The other half comes from old programs, so that writes continue while a member does not
-        // tell its version.
+        // report its version.
         let version = if verb == Verb::Put && id.is_multiple_of(2) { version } else { 1 };
         let command = Command {
             version,

@@ -1,7 +1,7 @@
 //! The room on a member's volume, which Raft's log may share.
 //!
-//! Records give way to that log, because a truncation must pass through it. Room is counted in
-//! segments. A *spare* file keeps two of them from other programs.
+//! That log has priority over records, because a truncation must pass through it. Room is counted
+//! in segments. A *spare* file keeps two of them from other programs.
 //!
 //! | free segments | the member |
 //! | --- | --- |
@@ -10,8 +10,8 @@
 //! | under 1.5 | keeps committed records in memory, as a *backlog* |
 //! | under 0.5 | takes no append from its leader |
 //!
-//! A disk that does not tell its room is full while there is a backlog. Not here: the room of the
-//! others ([`crate::peers`]).
+//! A disk that does not report its free space is full while there is a backlog. Not here: the room
+//! of the others ([`crate::peers`]).
 
 use std::fmt;
 use std::panic::RefUnwindSafe;

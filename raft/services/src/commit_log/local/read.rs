@@ -9,7 +9,7 @@ use super::format::{FRAME_BYTES, Point, Record, SECTOR_BYTES, Segment};
 use super::walk::{self, CHUNK_BYTES, SPACING_BYTES, Walk};
 use super::{Damage, Log, LogError};
 
-/// This many indexes stay in memory.
+/// The number of indexes that stay in memory.
 const INDEXES_MAX: usize = 16;
 
 impl<D: Disk> Log<D> {

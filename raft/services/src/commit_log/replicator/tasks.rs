@@ -18,7 +18,8 @@ use crate::lock;
 /// The least and the greatest pause before a source is dialled again.
 const REDIAL_NS: (u64, u64) = (20_000_000, 2_000_000_000);
 
-/// A source without news answers after this time, so that its follower notices a dead connection.
+/// A source without new records answers after this time, so that its follower notices a dead
+/// connection.
 const IDLE_NS: u64 = 2_000_000_000;
 
 /// Each follower takes the memory of one batch. Further ones wait for a place.
@@ -126,7 +127,7 @@ impl<E: Env> Shared<E> {
         }
     }
 
-    /// Returns whether the lag is news.
+    /// Returns whether the lag has changed.
     fn note(&self, name: &str, lag: Result<u64, String>) -> bool {
         lock(&self.following)
             .get_mut(name)

@@ -117,7 +117,7 @@ impl Write {
                 Err(error @ Error::Cluster(_)) => return Err(error),
                 Err(error) => Err(error),
             };
-            // A former holder of a lock must hear of that, and not of the objects that its
+            // A former holder of a lock must learn of that, and not of the objects that its
             // successor has changed.
             if !self.when.is_empty()
                 && !store.txn(Txn { when: self.when.clone(), ..Txn::new() }).await?.succeeded

@@ -409,7 +409,7 @@ impl<E: Env> Search<'_, E> {
         Err(refuse(format!("{address}: {found}")))
     }
 
-    /// Checks that no caller speaks against a bootstrap.
+    /// Checks that no caller forbids a bootstrap.
     fn check_calls(&self, round: Round<'_>) -> Result<(), String> {
         let calls = lock(&self.responder.calls).clone();
         if let Some(Invitation { cluster, address }) =

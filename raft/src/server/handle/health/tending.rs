@@ -62,7 +62,7 @@ async fn until_it_returns<E: Env>(raft: &Untyped<E>) {
     note(inner, ProblemKind::Tend, None);
 }
 
-/// One run of `tend`. The error has the words of its panic.
+/// One run of `tend`. The error has the message of its panic.
 async fn run<E: Env>(raft: &Untyped<E>) -> io::Result<()> {
     let mut work = without_panic(|| (raft.inner.hooks.tend)(raft.clone()))?;
     poll_fn(|context| without_panic(|| work.as_mut().poll(context))?.map(Ok)).await

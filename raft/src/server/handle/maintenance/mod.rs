@@ -1,9 +1,9 @@
 //! The work of a handle beside its server: it keeps addresses right, takes snapshots by time, and
 //! stops a removed member.
 //!
-//! A member that has moved tells its address in each handshake, and writes it into the log as soon
-//! as there is a leader. If all members have moved, none can dial another. The list of the builder
-//! or the file `peers` then gives the first contacts.
+//! A member that has moved announces its address in each handshake, and writes it into the log as
+//! soon as there is a leader. If all members have moved, none can dial another. The list of the
+//! builder or the file `peers` then gives the first contacts.
 //!
 //! Not here: the proof of a removal ([`self::removal`]).
 
@@ -58,7 +58,7 @@ impl Maintenance {
         );
     }
 
-    /// Tells the member's own client the members, and notices a removal.
+    /// Passes the membership to the member's own client, and notices a removal.
     async fn follow<E: Env>(&self, inner: &Inner<E>) {
         loop {
             let status = inner.status();

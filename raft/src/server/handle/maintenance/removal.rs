@@ -1,5 +1,5 @@
-//! Finds out from a peer that this member was removed. No log tells that to a member that was away
-//! until the entry was purged.
+//! Finds out from a peer that this member was removed. A member that was away until that entry was
+//! purged cannot learn it from the log.
 //!
 //! A peer may be behind, and its last change may never be committed. So only a committed
 //! configuration counts, and only if the peer has committed the index of the member's own.

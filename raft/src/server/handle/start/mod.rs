@@ -383,7 +383,7 @@ async fn prepare<E: Env>(
         address: given.clone(),
         is_starting: true,
         yields,
-        election_timeout_ns: scale.to_tell(),
+        election_timeout_ns: scale.to_announce(),
         ..told
     };
     let responder =

@@ -103,7 +103,7 @@ async fn ask<E: Env>(
     Some((*status, reads))
 }
 
-/// The first release of the handle tells its version only when it refuses a newer query. That
+/// The first release of the handle reveals its version only when it refuses a newer query. That
 /// release's words cannot change.
 async fn version_of_older<E: Env>(
     client: &Client<E>,

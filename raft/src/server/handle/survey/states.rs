@@ -12,8 +12,8 @@ use crate::types::{LogIndex, NodeId};
 /// The rounds in which all members learn of an entry.
 const ROUNDS_AHEAD: usize = 3;
 
-/// The rounds for which a leader keeps an entry. The members reach it, take their samples, and tell
-/// them.
+/// The rounds for which a leader keeps an entry. The members reach it, take their samples, and
+/// report them.
 const ROUNDS_KEPT: usize = ROUNDS_AHEAD + 4;
 
 /// A leader's choice of entries.

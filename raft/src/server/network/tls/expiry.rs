@@ -36,7 +36,7 @@ impl Period {
         Some(Self { first_s: limit_towards(0), last_s: limit_towards(u64::MAX) })
     }
 
-    /// The words for an end that is near or past.
+    /// The warning about an expiry that is near or past.
     ///
     /// The warning begins with the last quarter of the period, because automatic renewal usually
     /// comes after two thirds or earlier.

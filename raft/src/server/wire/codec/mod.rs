@@ -290,7 +290,7 @@ pub fn encode_hello(hello: &Hello, into: &mut BytesMut) {
     parts::encode_frame(Kind::Hello, &HelloMirror::from(hello), into);
 }
 
-/// Like [`encode_hello`], with the abilities of the sender. The first release does not tell them.
+/// Like [`encode_hello`], with the abilities of the sender. The first release does not send them.
 pub(in crate::server) fn encode_hello_with(
     abilities: Abilities,
     hello: &Hello,

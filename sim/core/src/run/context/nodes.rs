@@ -45,7 +45,7 @@ impl<S: System> Context<'_, S> {
         self.arena.status(node) == Some(Status::Down)
     }
 
-    /// The time on a node's clock. `None` if the arena does not tell it.
+    /// The time on a node's clock. `None` if the arena does not report it.
     pub(crate) fn local_now(&self, node: NodeId) -> Option<LocalTime> {
         self.arena.local_now(node)
     }
@@ -170,7 +170,13 @@ impl<S: System> Context<'_, S> {
 
     /// Records an operator error that has happened, or that the atlas has forbidden.
     #[doc(hidden)]
-    pub fn slipped(&mut self, node: NodeId, fault: u32, kind: SlipKind, happened: bool) {
+    pub fn note_operator_error(
+        &mut self,
+        node: NodeId,
+        fault: u32,
+        kind: SlipKind,
+        happened: bool,
+    ) {
         self.arena.inflict(
             node,
             fault,

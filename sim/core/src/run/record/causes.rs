@@ -1,7 +1,7 @@
 //! The causes of events that do not simply follow from the input before them.
 //!
 //! A message with a promise waits for the disk, so a sync lets it go. An earlier input made the
-//! node decide to send it. A heartbeat tells of a commit that an earlier input caused. The tracker
+//! node decide to send it. A heartbeat carries a commit that an earlier input caused. The tracker
 //! keeps only the inputs to which such an event can point. It sees events and nothing else, so it
 //! works in every arena and changes no run.
 //!

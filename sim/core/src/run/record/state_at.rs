@@ -2,7 +2,7 @@
 //!
 //! A step may pass the wanted time, and only its end shows that. So a first run counts the steps up
 //! to that time ([`StepCount`]), and a second one looks at the nodes after the last of them
-//! ([`Glance`]). Not here: the words for the state of one node ([`Described::view`]).
+//! ([`Glance`]). Not here: the text for the state of one node ([`Described::view`]).
 
 use std::fmt;
 

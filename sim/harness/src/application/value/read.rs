@@ -10,7 +10,7 @@ use serde::de::{self, DeserializeSeed, Deserializer, Error as _, Expected, Unexp
 use super::text::meant;
 use super::{Form, Value};
 
-/// The words for a [`Value::Reference`], which no type accepts.
+/// The text for a [`Value::Reference`], which no type accepts.
 pub const REFERENCE: &str = "a reference to an answer";
 
 /// The change that a type asks for.

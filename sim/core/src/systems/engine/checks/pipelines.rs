@@ -160,8 +160,8 @@ impl Pipelines {
         let (term, session) = (message.envelope.term.0, message.envelope.session);
         let Some(pipeline) = self.between(node, from) else { return };
 
-        // An answer that only tells of a later term acknowledges nothing. A leader ignores that of
-        // a removed node.
+        // An answer that only carries a later term acknowledges nothing. A leader ignores that of a
+        // removed node.
         if matched.0 > 0 {
             pipeline.acknowledged =
                 pipeline.acknowledged.max((term, message.envelope.from.incarnation, matched.0));

@@ -60,7 +60,7 @@ impl Admissions {
         self.present.get(&from) == Some(&message.envelope.boot)
     }
 
-    /// Returns whether a node has started anew, and nobody hears that start yet.
+    /// Returns whether a node has started anew, and no member accepts messages of that start yet.
     #[cfg(test)]
     pub fn is_unheard(&self, node: u64) -> bool {
         let mut tags =

@@ -82,7 +82,7 @@ impl<S: Subject> EngineHooks<S> {
             return Standing { verdict: Ok(()), unmet: None, is_overdue };
         }
         let unmet = is_overdue.then(|| facts.first_unmet()).flatten();
-        Standing { verdict: facts.judge().and_then(|()| self.unmended(cx)), unmet, is_overdue }
+        Standing { verdict: facts.judge().and_then(|()| self.unrepaired(cx)), unmet, is_overdue }
     }
 
     /// True if a node of the quorum can get all that the quorum's witnesses know. A witness has the
@@ -246,7 +246,7 @@ impl<S: Subject> EngineHooks<S> {
 
     /// A node that must be up to date, and whose log still lacks a payload. Its indexes and its
     /// state do not show that.
-    fn unmended(&self, cx: &Context<'_, S>) -> Verdict {
+    fn unrepaired(&self, cx: &Context<'_, S>) -> Verdict {
         let lost = |process: &Node<S::Machine>| process.core()?.log().lost_behind(LogIndex(0));
         let found = self
             .equal_ones(cx)

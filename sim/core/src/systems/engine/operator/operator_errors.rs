@@ -260,7 +260,7 @@ impl<S: Subject> EngineHooks<S> {
 
             if let Some(happened) = happened {
                 cx.excuses(Excuse::UndetectableMistake, !happened);
-                cx.slipped(node, fault, kind, happened);
+                cx.note_operator_error(node, fault, kind, happened);
             }
         }
     }

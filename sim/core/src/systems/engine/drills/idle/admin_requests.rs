@@ -100,7 +100,7 @@ impl<M: StateMachine> Copies<M> {
     }
 
     /// Returns whether the change fits the members. Its answer may wait for the state machine, so
-    /// the leader's log tells its end.
+    /// the leader's log shows its end.
     fn change(&mut self, change: Change) -> Result<bool, String> {
         let leader = self.leader;
         let Some(Ok(expected)) = self.core(leader).map(|core| change.apply_to(core.membership()))

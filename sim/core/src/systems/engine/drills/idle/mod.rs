@@ -165,7 +165,7 @@ impl<M: StateMachine> Copies<M> {
         Ok(cost)
     }
 
-    /// Hands inputs to nodes, and then all that follow from them. The copies have no disks, so
+    /// Passes inputs to nodes, and then all that follow from them. The copies have no disks, so
     /// reads never end.
     fn settle(
         &mut self,
