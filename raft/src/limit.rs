@@ -145,7 +145,7 @@ impl fmt::Display for Limit {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Bound {
     counts: [u64; LIMITS],
-    /// Those that bind now, a bit each.
+    /// The limits that are reached now, as one bit each.
     binding: u64,
 }
 
@@ -173,7 +173,7 @@ impl Bound {
         self.binding &= !(1 << limit as u64);
     }
 
-    /// How often it was hit.
+    /// How often a limit was hit.
     #[must_use]
     pub const fn count(&self, limit: Limit) -> u64 {
         self.counts[limit as usize]

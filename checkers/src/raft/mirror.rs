@@ -274,7 +274,7 @@ pub(super) enum Voters {
 #[derive(Clone, Debug)]
 pub(super) struct Mirror {
     pub(super) id: u64,
-    /// How often the node has begun anew.
+    /// How often the node has lost its disk. It counts as a new node each time.
     pub(super) life: u64,
     /// True if the node counts in quorums.
     pub(super) voter: bool,

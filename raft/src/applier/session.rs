@@ -49,7 +49,8 @@ pub(super) struct Session {
     pub(super) last_used: LogIndex,
     /// Commands below this sequence number are finished, and their answers are gone.
     first_outstanding: u64,
-    /// In ascending order of sequence numbers, which is nearly always the order in which they come.
+    /// The cached answers by ascending sequence number, which is nearly always their order of
+    /// arrival.
     pub(super) answers: VecDeque<Cached>,
     /// Digest of `last_used` and `first_outstanding`.
     window: u64,

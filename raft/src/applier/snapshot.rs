@@ -100,7 +100,7 @@ fn part_of_witness(since: Incarnation) -> Vec<u8> {
     [&[WITNESS], &since.0.to_le_bytes()[..]].concat()
 }
 
-/// Only the index counts, because there is no state.
+/// A witness has no state, so its digest covers only the index.
 pub(super) fn digest_of_witness(applied: LogIndex) -> u64 {
     Digest::new(applied.0).value()
 }

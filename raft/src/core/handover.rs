@@ -136,8 +136,8 @@ impl Core {
         self.candidates(now, to).pop().ok_or(HandoverError::Silent)
     }
 
-    /// The replicas with a vote that answer this leader, or the named one of them. The one that
-    /// lacks least is the last.
+    /// The possible targets of a transfer: voters with a state that answer this leader, or only the
+    /// named one. The most up-to-date one comes last.
     pub(super) fn candidates(&self, now: LocalTime, named: Option<NodeId>) -> Vec<NodeId> {
         let Role::Leader(leader) = &self.role else { return Vec::new() };
         let span_ns = self.config.timing.election_timeout_max_ns;

@@ -336,7 +336,7 @@ impl Core {
         Ok(to)
     }
 
-    /// The configurations on the way to another one, which is the last of them.
+    /// The configurations that a change to `to` appends. The last one is `to`.
     fn steps_to(&self, to: &Configuration) -> impl Iterator<Item = Configuration> {
         successors(Some(self.membership().clone()), move |step| {
             (step != to).then(|| step.step_towards(to))
@@ -393,7 +393,8 @@ impl Core {
         let Role::Leader(leader) = &self.role else { return };
 
         // The target of a leadership transfer needs the whole log, so nothing is appended
-        // meanwhile. A removed leader continues nevertheless, because its next step is to leave.
+        // meanwhile. A removed leader continues nevertheless, because it must finish the change and
+        // leave.
         let is_transferring = leader.handover.is_some() || self.is_witness();
         let must_pause = is_transferring && self.membership().is_voter(self.config.me.node);
         if must_pause || !self.has_committed(leader) {
@@ -403,35 +404,14 @@ impl Core {
         self.dismiss_removed(now, out);
         let Role::Leader(leader) = &self.role else { return };
         let members = &self.members.current;
-        let goal = self.members.goal.0.max(self.members.since);
         let have_removed_left = leader.followers.iter().all(|(node, _)| members.contains(*node));
 
         let next = match &leader.plan {
             _ if members.is_joint() => Some(members.without_outgoing()),
             Some(Plan { to, .. }) => {
                 let next = members.step_towards(to);
-                let is_absent = |node: &&NodeId| {
-                    self.is_silent(now, leader, **node) || self.lacks_probe(leader, **node)
-                };
-
-                // In an idle cluster, a new voter may have died long after it caught up.
-                let has_caught_up = |node: &NodeId| {
-                    leader.progress(*node).is_some_and(|progress| progress.matched >= goal)
-                        && !is_absent(&node)
-                };
-                let mut promoted = next
-                    .voters()
-                    .iter()
-                    .filter(|node| **node != self.config.me.node && !members.is_voter(**node));
-
-                // A voter may have fallen silent since the change began. A step that needs it would
-                // stop the cluster.
-                let missed = match self.members.probe {
-                    Some(_) => self.steps_to(to).find_map(|step| self.blocked_by(&step, is_absent)),
-                    None => self.blocked_by(&next, is_absent),
-                };
-
-                if missed.is_some() || !promoted.all(has_caught_up) {
+                let missed = self.missing_voters(now, leader, &next, to);
+                if missed.is_some() || !self.have_new_voters_caught_up(now, leader, &next) {
                     return self.wait_for_voters(now, missed, out);
                 }
                 if self.needs_probe(now, &next) {
@@ -453,6 +433,43 @@ impl Core {
             Some(next) => self.append_members(now, next, out),
             None => self.members.is_settled = have_removed_left,
         }
+    }
+
+    fn is_absent(&self, now: LocalTime, leader: &Leader, node: NodeId) -> bool {
+        self.is_silent(now, leader, node) || self.lacks_probe(leader, node)
+    }
+
+    /// The absent voters, if the change needs them. A voter may have fallen silent since the change
+    /// began, and a step that needs it would stop the cluster.
+    fn missing_voters(
+        &self,
+        now: LocalTime,
+        leader: &Leader,
+        next: &Configuration,
+        to: &Configuration,
+    ) -> Option<Vec<NodeId>> {
+        let is_absent = |node: &&NodeId| self.is_absent(now, leader, **node);
+        match self.members.probe {
+            Some(_) => self.steps_to(to).find_map(|step| self.blocked_by(&step, is_absent)),
+            None => self.blocked_by(next, is_absent),
+        }
+    }
+
+    fn have_new_voters_caught_up(
+        &self,
+        now: LocalTime,
+        leader: &Leader,
+        next: &Configuration,
+    ) -> bool {
+        let goal = self.members.goal.0.max(self.members.since);
+        let is_new =
+            |node: &NodeId| *node != self.config.me.node && !self.membership().is_voter(*node);
+
+        // In an idle cluster, a new voter may have died long after it caught up.
+        next.voters().iter().copied().filter(is_new).all(|node| {
+            let has_log = leader.progress(node).is_some_and(|progress| progress.matched >= goal);
+            has_log && !self.is_absent(now, leader, node)
+        })
     }
 
     /// Stops replicating to removed members that have the entry of their removal, or are silent.

@@ -2,8 +2,8 @@
 //!
 //! Without pre-vote, a partitioned node raises its term with every timeout, and deposes a working
 //! leader when it returns. So a node first asks the others, in its present term, for their vote in
-//! the next one. This raises, promises and writes nothing. Only a quorum of grants makes the node a
-//! candidate.
+//! the next one. This starts no new term and promises no vote. Only a quorum of grants makes the
+//! node a candidate.
 //!
 //! ```text
 //!   asker in term T                                      voter in term V
@@ -20,8 +20,8 @@
 //! the better log. This way both reach the same term, and the better log wins.
 //!
 //! Pre-votes also prevent most split votes. Of two nodes that ask at once, the one with the older
-//! log gives up, or else the one with the higher id. A follower that has granted a pre-vote leaves
-//! the asker some time.
+//! log gives up. With equal logs a witness does, or else the one with the higher id. A follower
+//! that has granted a pre-vote leaves the asker some time.
 //!
 //! Not here: the election itself ([`super::election`]); requests that a voter ignores
 //! ([`super::stickiness`]).
@@ -41,7 +41,8 @@ use crate::types::{IoId, LocalTime, LogId, NodeId, Peer, Term};
 const PAUSES_PER_TIMEOUT: u64 = 4;
 
 impl Core {
-    /// Handles an election timeout. Only a voter with a working disk campaigns.
+    /// Handles an election timeout. A node campaigns only if it may be needed as a voter, and its
+    /// disk works.
     #[cold]
     pub(super) fn on_election_timeout(&mut self, now: LocalTime, out: &mut impl Output) {
         if self.log.is_damaged() {

@@ -87,15 +87,15 @@ impl Core {
 
             // A heartbeat has no `prev` to compare. After `matched`, the follower may hold entries
             // of a deposed leader, which it must not commit.
-            let commit = self.commit.min(progress.matched);
+            let mut commit = self.commit.min(progress.matched);
+
             // A witness purges its log by the commit index of its session, so that index must not
-            // cover entries that the replicas lack.
-            let commit = if commit > replicated && self.may_be_witness(*node) {
+            // cover entries that the replicas lack. It learns the real one outside of the session.
+            if commit > replicated && self.may_be_witness(*node) {
                 self.send(*node, 0, round, Body::Heartbeat { commit }, IoId::NOTHING, out);
-                replicated
-            } else {
-                commit
-            };
+                commit = replicated;
+            }
+
             mutant!(self.config, CommitUnmatchedTail | HeartbeatOvercommits, commit = self.commit);
             let heartbeat = Body::Heartbeat { commit };
             self.send(*node, progress.session, round, heartbeat, IoId::NOTHING, out);

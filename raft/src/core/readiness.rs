@@ -17,7 +17,7 @@ use crate::types::{IoId, LocalTime, LogIndex, NodeId};
 /// The session in the envelope of a question, and of its answer.
 pub(super) const QUESTION: u32 = u32::MAX;
 
-/// Both sides of the question.
+/// The state of a leader that asks whether a successor is ready, and of a follower that is asked.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Readiness {
     /// The last entry that this node has applied; `None` if its driver does not tell.

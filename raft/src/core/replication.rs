@@ -111,8 +111,8 @@ impl Core {
         forwards
     }
 
-    /// Handles a command that a follower forwarded. The leader never rejects it, because a
-    /// duplicate may already be in the log.
+    /// Handles a command that a follower forwarded. If it is not admitted, it is dropped without an
+    /// answer, because a duplicate may already be in the log.
     pub(super) fn on_forward(&mut self, command: Bytes, out: &mut impl Output) {
         match self.admit(command.len() as u64, out) {
             Ok(()) => {

@@ -6,7 +6,7 @@
 //!    Snapshot { offset: 0, .. }      ---------->   writes the part to its disk
 //!                                    <----------   SnapshotAck { offset: the next one }
 //!    ..                                            ..
-//!    Snapshot { the last part }      ---------->   restores its state machine, purges its whole log
+//!    Snapshot { the last part }      ---------->   restores its state machine
 //!                                    <----------   Appended { matched: the snapshot's last entry }
 //! ```
 //!
@@ -357,7 +357,10 @@ impl Core {
         }
     }
 
-    /// The leader's side: a part arrived, and the next one is wanted.
+    /// The leader's side: handles a `SnapshotAck`, which usually asks for the next part.
+    ///
+    /// With `damaged`, the follower asks for a snapshot to repair its disk, repeats that request
+    /// during the transfer, or reports that the snapshot itself is unreadable.
     #[cold]
     pub(super) fn on_part_answered(
         &mut self,

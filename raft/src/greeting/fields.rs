@@ -114,7 +114,8 @@ impl Reader {
         }
     }
 
-    /// Each value takes at least a byte, so a wrong count ends with the bytes.
+    /// Reads a list. Each value takes at least a byte, so a wrong count fails at the end of the
+    /// input.
     pub fn list<T>(&mut self, mut read: impl FnMut(&mut Self) -> Option<T>) -> Option<Vec<T>> {
         (0..self.number()?).map(|_| read(self)).collect()
     }

@@ -51,7 +51,7 @@ pub(crate) struct History {
     /// The batches of the log at that start, if the log is older than the number. An older release
     /// has begun it, or the number was lost.
     pub adopted_at: Option<u64>,
-    /// In ascending order. The last one is the present start.
+    /// The starts of the folder, in ascending order. The last one is the present start.
     pub starts: Vec<Start>,
 }
 

@@ -75,12 +75,12 @@ pub struct LogView {
     /// An earlier index whose hash is right too, with lost entries between the two.
     known_before: Option<LogIndex>,
     slots: SharedVec<Slot>,
-    /// One place for each slot.
+    /// The payloads in memory, with one place for each slot.
     payloads: Payloads,
     last: LogId,
     /// The entries whose payload is lost, in order.
     lost: Vec<LogIndex>,
-    /// Those of them that may have named the members. Some may be whole again.
+    /// The damaged entries that may be configurations. Some may have been repaired since.
     lost_members: Vec<LogIndex>,
     cache: Cache,
 }
@@ -318,7 +318,7 @@ impl LogView {
         });
     }
 
-    /// It takes the parts of the id, which then stay in registers.
+    /// The id is passed as two numbers, so that the caller keeps them in registers.
     #[cold]
     #[inline(never)]
     fn refuse(&self, term: Term, index: LogIndex) -> ! {

@@ -230,8 +230,8 @@ impl Configuration {
         self.details().map_or(Incarnation(0), |details| details.latest)
     }
 
-    /// The same roles, with what a log or a peer tells about the members. `None` if it does not fit
-    /// them.
+    /// Adds the details of the members from a log or a peer. Returns `None` if they do not fit the
+    /// roles.
     pub(crate) fn with_details(self, details: Details) -> Option<Self> {
         let is_right =
             |detail: &Detail| self.contains(detail.node) && detail.incarnation <= details.latest;

@@ -43,7 +43,7 @@ pub(super) enum Pace {
     Quickly,
     /// After a simulated time.
     Simulated,
-    /// When the driver takes a job.
+    /// Commands are applied when the driver takes a job.
     WhenAsked,
 }
 

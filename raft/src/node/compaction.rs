@@ -76,32 +76,34 @@ impl<S: StateMachine> Node<S> {
             return LogIndex(0);
         };
 
-        let surplus =
-            trailing_bytes.map_or(LogIndex(0), |bytes| end_of_surplus(core, last.index, bytes));
-        let surplus = surplus.max(last.index.min(*damaged_through));
-        let usual =
-            LogIndex(last.index.0.saturating_sub(self.config.raft.snapshots.trailing_entries))
-                .max(surplus);
-        let usual = core.kept_for_replicas().map_or(usual, |kept| usual.min(kept));
-
+        // A member of an older release cannot read a snapshot, so it may need the whole log.
+        let has_older_release = self.has_member_among(&self.lacking.snapshots);
         let awaits_next =
             self.running().is_some_and(|running| running.purges_later(&self.store, last.index));
-        let has_older_member = self.has_member_among(&self.lacking.snapshots);
-        let sheds_damage = core.log().is_damaged() && !core.is_witness();
-        if has_older_member || awaits_next {
-            LogIndex(0)
-        } else if snapshots.room() == Room::Short || sheds_damage {
-            last.index
-        } else {
-            // A witness may have the only copy of the entries after the damage, and its snapshot
-            // helps nobody else.
-            let lost = successors(core.log().lost_behind(LogIndex(0)), |id| {
-                core.log().lost_behind(id.index)
-            });
-            lost.map(|id| id.index)
-                .take_while(|index| *index <= last.index)
-                .fold(usual, LogIndex::max)
+        if has_older_release || awaits_next {
+            return LogIndex(0);
         }
+
+        // A damaged witness keeps more than a replica, because it may have the only copy of the
+        // entries after the damage, and its snapshot helps nobody else.
+        let sheds_damage = core.log().is_damaged() && !core.is_witness();
+        if snapshots.room() == Room::Short || sheds_damage {
+            return last.index;
+        }
+
+        let by_count =
+            LogIndex(last.index.0.saturating_sub(self.config.raft.snapshots.trailing_entries));
+        let by_size =
+            trailing_bytes.map_or(LogIndex(0), |bytes| end_of_surplus(core, last.index, bytes));
+        let wanted = by_count.max(by_size).max(last.index.min(*damaged_through));
+        let allowed = core.kept_for_replicas().map_or(wanted, |kept| wanted.min(kept));
+
+        // Damaged entries that the snapshot covers go in any case.
+        let lost =
+            successors(core.log().lost_behind(LogIndex(0)), |id| core.log().lost_behind(id.index));
+        lost.map(|id| id.index)
+            .take_while(|index| *index <= last.index)
+            .fold(allowed, LogIndex::max)
     }
 
     #[cold]
@@ -135,7 +137,7 @@ impl<S: StateMachine> Node<S> {
             core::Input::Snapshot(input),
             &mut EffectSink { store: &mut self.store, outbox, waiting, snapshots, out },
         );
-        // The core ignores the snapshot if the node has campaigned during the transfer.
+        // The core ignores the snapshot if the node is no longer a follower.
         let is_installed = core.commit_index() >= header.last.index;
         if is_installed {
             core.know_members(header.last.index, &header.members);

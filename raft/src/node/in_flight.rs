@@ -14,7 +14,7 @@ pub struct UnderWay {
     pub work: Work,
     /// The last entry that the snapshot covers.
     pub last: LogId,
-    /// The bytes that are done, including the last write, which may still continue.
+    /// The bytes that are done, including the last write, which may still be in flight.
     pub bytes: u64,
     /// The length of the snapshot. `None` while it is being taken, because nobody knows it yet.
     pub total_bytes: Option<u64>,

@@ -15,7 +15,7 @@ pub(super) type Files = Vec<(LogId, u64)>;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Kept {
-    /// In the order of their last entries.
+    /// The snapshot files, in the order of their last entries.
     files: Files,
     /// Snapshots that a follower or this node could not read.
     damaged: BTreeSet<LogId>,
@@ -48,7 +48,7 @@ impl Kept {
         self.files.iter().find(|(kept, _)| *kept == last).map(|(_, bytes)| *bytes)
     }
 
-    /// Those that are not known to be damaged, the newest first.
+    /// The snapshots that are not known to be damaged, the newest first.
     pub fn undamaged(&self) -> impl Iterator<Item = (LogId, u64)> + '_ {
         self.files.iter().rev().copied().filter(|(last, _)| !self.damaged.contains(last))
     }

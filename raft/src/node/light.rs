@@ -30,7 +30,7 @@ use crate::types::{LocalTime, LogId, LogIndex, NodeId};
 const TRAILING_PERIODS: u64 = 4;
 
 impl<S: StateMachine> Node<S> {
-    /// Purges the log after the state that the database has just persisted.
+    /// Purges the entries covered by the state that the database has just persisted.
     pub(super) fn rely_on_database(
         &mut self,
         now: LocalTime,

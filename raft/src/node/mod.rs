@@ -113,7 +113,7 @@ pub struct Node<S: StateMachine> {
     /// True if equal states may have different digests, so that the driver compares the states.
     pub(crate) ignores_digests: bool,
     lacking: Lacking,
-    /// Set as soon as this start is noted on the disk.
+    /// The node's identity, once this start is recorded on the disk.
     identity: Option<Box<Identity>>,
     #[cfg_attr(
         not(feature = "driver"),

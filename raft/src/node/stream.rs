@@ -28,7 +28,7 @@ const STEP_BYTES: u64 = 1 << 20;
 /// A stream that nobody reads is dropped after this time, because its view may keep old files.
 const IDLE_NS: u64 = 30_000_000_000;
 
-/// The same if its last reader has reached the end.
+/// The time for which a stream is kept after its last reader has reached the end.
 const DONE_NS: u64 = 3_000_000_000;
 
 /// The pause after a stream has failed, before a follower can ask for the next one.

@@ -18,13 +18,14 @@ use crate::types::{LocalTime, LogId};
 /// The snapshots that may be intact.
 #[derive(Clone, Debug)]
 pub(super) struct Unreadable<S> {
-    /// In the order of the next attempts. There is at least one.
+    /// The unreadable snapshots, in the order of the next attempts. There is at least one.
     snapshots: VecDeque<LogId>,
     reading: Option<(OpId, Restore<S>)>,
 }
 
 impl<S> Unreadable<S> {
-    /// Those among the snapshots that a boot has skipped, if there are any.
+    /// Picks the unreadable snapshots from those that a boot has skipped. Returns `None` if there
+    /// is none.
     pub fn among(skipped: &[(LogId, Condition)]) -> Option<Box<Self>> {
         let unreadable = skipped.iter().filter(|(_, condition)| *condition != Condition::Damaged);
         let snapshots = VecDeque::from_iter(unreadable.map(|(last, _)| *last));

@@ -18,14 +18,15 @@ pub(super) struct Waiting {
     /// Confirmed queries that wait for an index to be applied. Indexes never fall within one
     /// leadership.
     confirmed: VecDeque<(LogIndex, RequestId, Bytes)>,
-    /// How many of them were confirmed in a leadership that is over.
+    /// The number of waiting queries that were confirmed in a leadership that is over.
     outlived: usize,
     /// Commands of the present input that may be forwarded, in order.
     offered: VecDeque<(LocalTime, SessionId, u64, RequestId)>,
     /// Forwarded commands by the numbers that identify them in the log. A command that was
     /// requested twice is there twice.
     forwards: BTreeSet<(SessionId, u64, RequestId)>,
-    /// The same commands in the order of their arrival, with the time. Some are already settled.
+    /// The forwarded commands in the order of their arrival, with the time. Some are already
+    /// settled.
     forwarded: VecDeque<(LocalTime, SessionId, u64, RequestId)>,
 }
 

@@ -203,7 +203,7 @@ pub struct Recovered {
     pub segments: u64,
     /// The last entries and the lengths of the snapshots in the folder. Their content was not read.
     pub snapshots: Vec<(LogId, u64)>,
-    /// The same of snapshots that a leader was sending.
+    /// The unfinished snapshots that a leader was sending, with their lengths.
     pub snapshot_parts: Vec<(LogId, u64)>,
 }
 

@@ -27,7 +27,7 @@ pub struct Place {
 /// The frames in which the log's entries lie.
 #[derive(Clone, Debug, Default)]
 pub struct Places {
-    /// In the order of the log. Each segment has at least one frame.
+    /// The segments, in the order of the log. Each has at least one frame.
     segments: VecDeque<Segment>,
     /// Entries before this one are purged.
     first: LogIndex,
@@ -38,7 +38,7 @@ pub struct Places {
 struct Segment {
     id: SegmentId,
     seed: u32,
-    /// In the order of their first entries.
+    /// The frames, in the order of their first entries.
     frames: SharedVec<FrameSpan>,
 }
 

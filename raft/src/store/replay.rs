@@ -46,7 +46,7 @@ pub struct Replay {
 #[derive(Clone, Debug, Default)]
 struct Counted {
     count: u64,
-    /// In the order of their indexes.
+    /// The damaged entries, in the order of their indexes.
     damaged: Vec<LogId>,
     /// The first entry of each term.
     terms: Vec<LogId>,

@@ -48,7 +48,7 @@ impl BadRead {
 /// The condition of data that is not whole.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Condition {
-    /// It may be intact.
+    /// Reads of the file fail, but its content may be intact.
     Unreadable(DiskError),
     /// The medium holds other bytes, or none.
     Damaged,

@@ -1,4 +1,4 @@
-//! Reads that rely on a lease, and the promises after it. Messages and disks are moved by hand.
+//! Reads that rely on a lease, and the promises that back it. Messages and disks are moved by hand.
 
 use bytes::Bytes;
 use squall_raft::message::{Body, Envelope, Message};

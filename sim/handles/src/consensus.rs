@@ -21,7 +21,7 @@ use crate::systems::raft::{AnyRaft, role_of};
 #[derive(Clone)]
 pub(super) struct Consensus {
     clusters: Vec<Cluster>,
-    /// By machine. `None` until a node boots with the present folder.
+    /// The folder of each machine. It is `None` until a node boots with the present folder.
     folders: Vec<Option<Folder>>,
     changes: Changes,
 }

@@ -28,11 +28,12 @@ pub mod tally;
 pub mod turns;
 pub(crate) mod vacuity;
 
-#[doc(hidden)]
-pub use self::bundled::key_value;
 pub(crate) use squall_core::runner::system;
 #[doc(hidden)]
 pub use squall_core::runner::{crashpoints, determinism, meter, panics, single};
+
+#[doc(hidden)]
+pub use self::bundled::key_value;
 
 /// The verdict on a run or a scenario.
 pub mod verdict {

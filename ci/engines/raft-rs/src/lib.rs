@@ -39,8 +39,8 @@ pub struct Node {
     unwritten: VecDeque<Unwritten>,
     /// The number of the last `Ready` that is durable.
     durable: u64,
-    /// The work of the state machine. Each job stands after the number of the `Ready` that must be
-    /// durable first.
+    /// The work of the state machine. Each job is paired with the number of the `Ready` that must
+    /// be durable first.
     jobs: VecDeque<(u64, Job)>,
     /// The time at which the first job is done, once it has begun.
     job_ends_at: Option<Duration>,

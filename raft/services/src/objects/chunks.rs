@@ -82,7 +82,7 @@ impl Chunks {
         self.0.last_key_value()?.1.versions.last().map(|version| version.position())
     }
 
-    /// Each chunk by itself.
+    /// Splits the chunks into values of one chunk each.
     pub fn split(&self) -> impl Iterator<Item = Self> {
         self.0.iter().map(|(first, chunk)| Self([(*first, chunk.clone())].into()))
     }

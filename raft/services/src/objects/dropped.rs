@@ -89,8 +89,8 @@ impl Remains {
     }
 }
 
-/// Cuts the keys between those neighbours that share the shortest prefixes, because other keys most
-/// likely be there.
+/// Cuts the keys between those neighbours that share the shortest prefixes, because other keys are
+/// most likely there.
 fn ranges_around(mut keys: Vec<Bytes>) -> Vec<Keys> {
     keys.sort();
     let mut gaps =

@@ -77,7 +77,7 @@ impl Item {
     }
 }
 
-/// The same for an item whose key and value have this length together.
+/// The size at which an item counts, if its key and value have this length together.
 pub(super) const fn bytes_of(length: usize) -> u64 {
     length as u64 + ITEM_BYTES
 }

@@ -13,8 +13,7 @@ pub const KEY_BYTES_MAX: u64 = 4 << 10;
 /// The longest value.
 pub const VALUE_BYTES_MAX: u64 = 512 << 10;
 
-/// The maximum number of conditions of a transaction, and the most operations in each of its
-/// branches.
+/// The maximum number of conditions of a transaction, and of operations in each of its branches.
 pub const TXN_OPS_MAX: u64 = 1_024;
 
 /// The largest transaction. Each condition and operation counts as an item.

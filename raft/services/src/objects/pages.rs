@@ -22,14 +22,13 @@ use crate::mutants::mutant;
 /// A page of a watch ends after this many bytes of events.
 const PAGE_BYTES: u64 = 256 << 10;
 
-/// It also ends when this many events were looked at, because commands wait meanwhile.
+/// A page also ends after this many events were examined, because commands wait meanwhile.
 const PAGE_LOOKS: u64 = 4_096;
 
-/// All pages of one answer together end after this many times that.
+/// One answer may cost as much as this many full pages.
 const PAGES_AT_ONCE: u64 = 16;
 
-/// The maximum number of events, and the most bytes of their keys, for which the touched keys are
-/// listed.
+/// The maximum number of events, and of bytes of their keys, for which the touched keys are listed.
 const TOUCHED_MAX: usize = 16_384;
 const TOUCHED_BYTES_MAX: usize = 1 << 20;
 
@@ -65,7 +64,7 @@ impl Work {
     }
 }
 
-/// The next page for each of the first watches, or as many as fit into one response.
+/// The next page for as many watches as fit into one response.
 fn pages(
     wants: &[Want],
     page: impl Fn(&Want, &mut Work) -> Result<Page, Error>,

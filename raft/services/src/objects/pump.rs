@@ -33,7 +33,8 @@ const KEYS_BYTES_MAX: usize = 512 << 10;
 /// The pause after no member has answered.
 const PAUSE_NS: u64 = 100_000_000;
 
-/// So few quiet watches ask for their pages at once, which saves their next event a request.
+/// Up to this many quiet watches ask for their pages at once, which saves their next event a
+/// request.
 const FEW: usize = 8;
 
 /// Quiet watches rest between two requests, for this part of the time since the last one became

@@ -40,7 +40,7 @@ impl Objects {
         Ok(Committed { succeeded, outcomes, revision: self.commit_since(past_bytes) })
     }
 
-    /// The same for a transaction that only reads.
+    /// Runs a transaction that only reads.
     pub(super) fn look(&self, txn: &Txn) -> Result<Committed, Error> {
         let (succeeded, mut room) = self.admit(txn, Self::VERSION)?;
         let outcomes = if succeeded { &txn.then } else { &txn.otherwise }

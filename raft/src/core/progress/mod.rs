@@ -39,8 +39,8 @@ use crate::types::{LocalTime, LogIndex};
 /// The maximum number of entries that wait for company.
 const HELD_MAX: u64 = 2;
 
-/// Entries wait for company while this many times as many are in flight. Under a steady load, they
-/// then wait for less than this share of a round trip.
+/// Entries are held for batching while those in flight outnumber them by this factor. Under a
+/// steady load, they then wait for less than this share of a round trip.
 const APPENDS_PER_ROUND_TRIP: u64 = 5;
 
 /// A follower's replication state. `matched < next` always.

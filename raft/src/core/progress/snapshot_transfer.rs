@@ -141,7 +141,7 @@ impl Progress {
         }
     }
 
-    /// Begins to replicate to the follower a snapshot, in a new session.
+    /// Begins to send the follower a snapshot, in a new session.
     pub fn feed_snapshot(&mut self, last: LogId) {
         let is_repair =
             matches!(self.mode, Mode::Snapshot(SnapshotTransfer { is_repair: true, .. }));

@@ -24,7 +24,7 @@ pub(super) enum Relation<'a> {
     /// The other node has no entries and other first members. It is heard when it has taken this
     /// node's bootstrap, or the reverse.
     Undecided,
-    /// Two clusters.
+    /// The nodes belong to different clusters.
     Apart,
 }
 
@@ -60,7 +60,7 @@ pub(super) fn compare<'a>(
     }
 }
 
-/// Returns whether a bootstrapper by an older release shows that another bootstrapper is of a
+/// Returns whether a bootstrapper from an older release shows that another bootstrapper is of a
 /// second cluster. Its settings alone may have been edited, and its members alone may lack a
 /// bootstrapper that was removed, so both must contradict the other node.
 fn excludes(

@@ -13,7 +13,7 @@ use crate::types::{LogIndex, NodeId};
 pub(in crate::node) struct Digests {
     /// The last entry that this node has applied in this boot, and its digest.
     last: Option<(LogIndex, u64)>,
-    /// At most one for each member, the highest index first.
+    /// The digests to compare: at most one for each member, the highest index first.
     samples: Vec<(LogIndex, u64, NodeId)>,
     /// Each member whose state differs, and the first entry at which that was seen.
     differing: Vec<(NodeId, LogIndex)>,

@@ -133,7 +133,7 @@ pub(in crate::node) struct Opening {
     /// The error with which the start ends, once a failed write is taken back.
     failed: Option<DiskError>,
     pub(super) files: Files,
-    /// Set as soon as the files are read.
+    /// The content of the identity files, once they are read.
     pub(super) record: Option<Record>,
 }
 

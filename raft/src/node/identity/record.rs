@@ -52,7 +52,7 @@ pub(super) struct Record {
     /// The members by which the node acts until its log names others.
     pub first: Configuration,
     pub bootstrap: Bootstrap,
-    /// Set for good when another member has refused this folder.
+    /// The reason why another member has refused this folder. It is never cleared.
     pub refused: Option<Objection>,
     pub known: Vec<Known>,
 }

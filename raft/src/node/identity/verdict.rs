@@ -13,11 +13,12 @@ const BATCHES_MAY_BE_LOST: u64 = 1;
 /// The place of a node in this node's log.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Standing {
-    /// Its incarnation, if it is a member.
+    /// The peer's incarnation, if it is a member.
     pub present: Option<Incarnation>,
-    /// Its incarnation by the committed entries.
+    /// The peer's incarnation according to the committed entries.
     pub committed: Incarnation,
-    /// Its incarnation by the last committed entry that it is known to have on its disk.
+    /// The peer's incarnation according to the last committed entry that it is known to have on its
+    /// disk.
     pub stored: Incarnation,
 }
 

@@ -2,7 +2,7 @@
 //!
 //! Only a snapshot shows the length of a state. So the node assumes that all commands since the
 //! newest one have added to the state. A state that has grown faster than its commands between the
-//! last two snapshots is assumed to continue so.
+//! last two snapshots is assumed to keep doing so.
 //!
 //! Not here: the room that is set aside for it ([`super`]).
 
@@ -67,8 +67,8 @@ impl Forecast {
 
 /// The bytes of the entries after one index, up to another one.
 #[inline]
-fn bytes_between(log: &LogView, behind: LogIndex, through: LogIndex) -> u64 {
-    (behind.max(log.head().index).0..through.0)
+fn bytes_between(log: &LogView, after: LogIndex, through: LogIndex) -> u64 {
+    (after.max(log.head().index).0..through.0)
         .map(|before| log.payload_bytes(LogIndex(before + 1)) + ENTRY_BYTES)
         .sum()
 }

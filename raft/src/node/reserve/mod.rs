@@ -120,7 +120,7 @@ impl Reserve {
         }
     }
 
-    /// Lets the file be made, unless it is there.
+    /// Asks for the reserve file, unless it exists.
     pub const fn want(&mut self) {
         if !self.exists && self.segment_bytes > 0 {
             self.step = Some(Step::Create);

@@ -76,7 +76,7 @@ pub(in crate::server) struct Question {
     pub scale: Scale,
 }
 
-/// One node, or the lack of one, at one address of a name.
+/// The result of probing one address of a name: a node, or the reason why none has answered.
 #[derive(Clone, Debug)]
 pub(in crate::server) struct Sighting {
     pub name: String,

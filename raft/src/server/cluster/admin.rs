@@ -411,8 +411,8 @@ impl<E: Env> ClusterClient<E> {
         })
     }
 
-    /// A command without a session. A follower that forwards it must not take an earlier barrier
-    /// for this one, so its number is drawn.
+    /// A command without a session. A follower that forwards it must not mistake an earlier barrier
+    /// for this one, so its sequence number is random.
     fn new_barrier(&self) -> Request {
         let sequence =
             if mutant!(BarriersShareNumber) { 1 } else { (self.shared.env.entropy() >> 16) + 1 };

@@ -250,8 +250,8 @@ impl<E: Env> Clone for ClusterClient<E> {
 struct ClientState<E: Env> {
     env: E,
     cluster_pin: Arc<ClusterPin>,
-    /// In the order of the route. They are only added to. This lock is taken after that of the
-    /// route.
+    /// The members, in the order of the route. None is ever removed. This lock is taken after the
+    /// route's.
     members: Mutex<Vec<Arc<Member<E>>>>,
     /// The member in this process. It stays here while the route lacks it, as during its join.
     own: Option<Arc<Member<E>>>,
@@ -259,7 +259,7 @@ struct ClientState<E: Env> {
     /// Notified when the route has changed.
     rerouted: Notify,
     sessions: Vec<Session>,
-    /// The number of queries that went to one member after the other.
+    /// A counter that spreads queries over the members, and commands over full sessions.
     turn: AtomicUsize,
     last_applied: LastApplied,
     name_tag: OnceLock<[u8; 4]>,

@@ -14,7 +14,7 @@ use crate::types::SessionId;
 /// this many answers, and refuse commands after them.
 const SPAN: u64 = 128;
 
-/// One session, if there is one, and the awaited numbers in it.
+/// The open session, if there is one, and its outstanding sequence numbers.
 #[derive(Debug, Default)]
 pub(super) struct Window {
     session: Option<SessionId>,

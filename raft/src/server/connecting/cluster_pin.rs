@@ -43,7 +43,7 @@ pub(in crate::server) struct ClusterPin {
 }
 
 impl ClusterPin {
-    /// For the connections of a member to the others.
+    /// The pin for a member's own connections to the other members.
     pub fn of_member(scale: Scale) -> Self {
         Self::new(Pace::known(scale), true)
     }

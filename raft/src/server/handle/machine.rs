@@ -211,8 +211,8 @@ pub trait Replicated: Sized + 'static {
     }
 }
 
-/// A [`StateMachine`] of bytes after a [`Raft`]. It suits a state that is too large to be encoded
-/// at once, or that is in a database.
+/// A [`StateMachine`] of bytes, wrapped for a [`Raft`]. It suits a state that is too large to be
+/// encoded at once, or that is in a database.
 #[derive(Debug)]
 pub struct Raw<S>(std::marker::PhantomData<S>);
 

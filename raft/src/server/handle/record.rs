@@ -6,7 +6,7 @@
 //! | `member` | the magic `SQUALLMB`, the CRC-32C of the rest, and the fields of [`Record`]; a later release may add fields |
 //! | `member-next` | the same, while it is written |
 //! | `member-joined` | empty until the member has joined. From then on, a start changes no roles. From byte 4 on: the cluster's version (`survey`) |
-//! | `member-copied` | empty. It exists from a handshake with a [copy](super::bootstrap::split_detection) of the folder until no copy is left |
+//! | `member-copied` | empty. It exists from the discovery of a [copy](super::bootstrap::split_detection) of the folder until no copy is left |
 //!
 //! The log ignores files with such names. Not here: the addresses that an operator edits
 //! (`server/files/peers.rs`).

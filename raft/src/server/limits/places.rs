@@ -35,7 +35,8 @@ pub(in crate::server) type Place = OwnedSemaphorePermit;
 pub(in crate::server) struct Places {
     clients: Arc<Semaphore>,
     questions: Arc<Semaphore>,
-    /// It only counts, because the limit changes with the members.
+    /// This semaphore only counts the reserved places in use, because their limit changes with the
+    /// members.
     reserved: Arc<Semaphore>,
 }
 

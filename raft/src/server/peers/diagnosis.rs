@@ -41,7 +41,7 @@ impl Diagnosis {
         let shared = &roster.shared;
         loop {
             shared.leaderless.notified().await;
-            // An election may be in flight, for example after a pause of the whole machine.
+            // An election may be in progress, for example after a pause of the whole machine.
             shared
                 .env
                 .sleep_until(shared.env.now().plus_ns(self.timing.election_timeout_max_ns))

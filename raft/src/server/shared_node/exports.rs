@@ -22,7 +22,7 @@ use crate::server::env::tasks::lock;
 use crate::store::snapshot::{SnapshotHeader, put_record};
 use crate::types::{LocalTime, LogId, LogIndex, Term};
 
-/// Each export has a copy of the encoded state, so further backups wait.
+/// The maximum number of exports. Each has a copy of the encoded state, so further backups wait.
 const EXPORTS_MAX: usize = 3;
 
 /// An export stays for this time after its last read.

@@ -101,7 +101,7 @@ pub(super) struct SharedNode<S: StateMachine, E: Env> {
     /// Notified when the state machine is back in the node, and when the last of the threads that
     /// waited for it has its look.
     pub(super) back: Condvar,
-    /// For the work of the state machine, which keeps the node until it ends.
+    /// Lets background work keep the node alive until that work ends.
     pub(super) this: Weak<Self>,
     disk: mpsc::Sender<(OpId, DiskOp)>,
     /// The queue for snapshots, which may be the same.
@@ -134,7 +134,7 @@ pub(super) struct NodeState<S: StateMachine> {
     pub(super) tap: Box<dyn Tap<S>>,
     /// The queue to the log store, if there is one.
     pub(super) log_queue: Option<mpsc::Sender<(OpId, LogOp)>>,
-    /// One entry for each peer.
+    /// The outgoing queues of each peer.
     pub(super) lanes: BTreeMap<NodeId, Arc<Lanes>>,
     /// The index and the term of the members that were looked at last.
     members_since: Option<(LogIndex, Option<Term>)>,
@@ -346,7 +346,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         self.state().tap.silence(now, peer, silent_ns);
     }
 
-    /// The same for the connection of a client.
+    /// Notifies the tap that a client's connection is closed because nothing came over it.
     #[cold]
     pub(super) fn log_silent_client(&self, now: LocalTime, silent_ns: u64) {
         self.state().tap.silence_of_client(now, silent_ns);
@@ -390,7 +390,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         self.state().halted.map(HaltReason::text)
     }
 
-    /// The same reason with details for operators.
+    /// The reason for the node's halt, with details for operators.
     pub(super) fn why_halted(&self) -> Option<Halted> {
         let state = self.state();
         state.halted.map(|reason| self.describe(&state, reason))

@@ -4,13 +4,12 @@
 
 use bytes::Bytes;
 
+use super::message::{ConfigurationMirror, MEMBERS_MAX};
+use super::{Nothing, WireError, invalid, present, status};
 use crate::core::handover::HandoverError;
 use crate::membership::{Change, ChangeError, ConfigurationError};
 use crate::node::request::{Refused, Reply, Request};
 use crate::types::{LogId, LogIndex, NodeId, SessionId};
-
-use super::message::{ConfigurationMirror, MEMBERS_MAX};
-use super::{Nothing, WireError, invalid, present, status};
 
 #[derive(Clone, PartialEq, prost::Message)]
 pub(in crate::server) struct RequestMirror {
@@ -118,7 +117,7 @@ pub(in crate::server) struct ReplyMirror {
                 24, 25"
     )]
     told: Option<Told>,
-    /// Set beside `Busy`, which older releases know.
+    /// Refines `Busy` to `NoRoom`. Older releases know only `Busy`.
     #[prost(bool, tag = "26")]
     has_no_room: bool,
 }

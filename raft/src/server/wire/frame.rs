@@ -33,8 +33,8 @@ const COVERED_LEN: usize = 8;
 /// The free space that the buffer gets when it has too little.
 const ROOM_BYTES: usize = 16 << 10;
 
-/// The same within a long message, whose parts do not keep the memory alive. So a snapshot needs
-/// few calls.
+/// The room for reading within a long message, whose parts do not keep the memory alive. So a
+/// snapshot needs few calls.
 const LONG_ROOM_BYTES: usize = 256 << 10;
 
 /// Less free space than this is too little. It is far below [`ROOM_BYTES`], because returned

@@ -64,7 +64,7 @@ pub(in crate::server) struct Introduction {
     /// The [origin](crate::server::connecting::cluster_pin) of its cluster.
     #[prost(fixed64, optional, tag = "2")]
     pub origin: Option<u64>,
-    /// Its own address, whichever one was dialled.
+    /// The sender's own address, whichever one was dialled.
     #[prost(string, optional, tag = "3")]
     pub address: Option<String>,
     /// A digest of its list.
@@ -106,7 +106,7 @@ pub(in crate::server) struct Introduction {
 pub(in crate::server) struct Abilities {
     /// True if it answers its clients' pings.
     pub(in crate::server) answers_pings: bool,
-    /// The highest kind of message that it knows.
+    /// The highest number of a message kind that the sender understands.
     pub(in crate::server) kinds: u64,
     /// True if it takes both sides for members, and greets. The receiver may know better, and must
     /// be able to say so.

@@ -25,7 +25,7 @@ use crate::store::snapshot::{SnapshotHeader, aside_name, file_name};
 use crate::store::{Identity, Options, Recovered, StoreError};
 use crate::types::LogId;
 
-/// A start in flight.
+/// A start in progress.
 #[derive(Clone, Debug)]
 pub(in crate::store) struct Opening {
     options: Options,

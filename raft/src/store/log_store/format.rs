@@ -41,7 +41,7 @@ const RECORD_BYTES: usize = 21;
 /// The name of the store in errors that name a file.
 pub(super) const PLACE: &str = "the log store";
 
-/// All of a log but its entries.
+/// The state of a log, without its entries.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct State {
     pub owner: Identity,

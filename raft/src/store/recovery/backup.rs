@@ -74,8 +74,8 @@ impl Backup {
             ..*newest
         };
 
-        // One write for both parts: the loss of a misdirected write is noticed only if something is
-        // after it.
+        // One write for both parts: the loss of a misdirected write is noticed only if something
+        // follows it.
         let bytes = [&header.encode()[..], &self.frame].concat().into();
         let file = || self.file.clone();
         [

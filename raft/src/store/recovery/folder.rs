@@ -18,7 +18,8 @@ pub(super) struct Listed {
 /// A folder's files.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Folder {
-    /// In the order of their creation. Those of the log move to the [chain](super::chain).
+    /// The segments, in the order of their creation. Those of the log move to the
+    /// [chain](super::chain).
     pub(super) segments: Vec<Listed>,
     /// Names and lengths of the files that never became segments.
     pub(super) unfinished: Vec<(FileName, u64)>,

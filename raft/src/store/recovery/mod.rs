@@ -154,7 +154,7 @@ use crate::types::{BootNumber, IoId, LogIndex};
 /// Length of a read that was not planned ahead. A multiple of the sector.
 pub const READ_BYTES: u64 = 1 << 20;
 
-/// A recovery in flight.
+/// A recovery in progress.
 #[derive(Clone, Debug)]
 pub struct Recovery {
     options: Options,

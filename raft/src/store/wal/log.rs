@@ -68,7 +68,8 @@ struct Written {
 #[derive(Clone, Debug)]
 pub(in crate::store) enum Item {
     Persist(Persist),
-    /// With the first record of the snapshot that has the removed entries, if it is known.
+    /// A purge, with the first record of the snapshot that covers the removed entries, if it is
+    /// known.
     Purge {
         through: LogId,
         snapshot: Bytes,

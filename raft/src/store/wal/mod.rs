@@ -341,7 +341,7 @@ impl Wal {
         Some(io)
     }
 
-    /// Handles the completion of an operation. An end from another boot, or one that is not
+    /// Handles the completion of an operation. A completion from another boot, or one that is not
     /// awaited, changes nothing.
     pub fn disk_done(
         &mut self,

@@ -66,8 +66,8 @@ impl Wal {
         if let OutsidePhase::Stopped(stop) = &outside.phase { Some(stop) } else { None }
     }
 
-    /// Handles the completion of an operation of the log store. An end that is not awaited changes
-    /// nothing.
+    /// Handles the completion of an operation of the log store. A completion that is not awaited
+    /// changes nothing.
     pub(crate) fn log_done(
         &mut self,
         op: OpId,

@@ -32,7 +32,7 @@ pub(super) struct Zeroing {
 }
 
 impl Zeroing {
-    /// For a segment of which only the reserved length is known.
+    /// Begins with a segment of which only the reserved length is known.
     pub(super) const fn new(reserved_bytes: u64) -> Self {
         Self { reserved_bytes, end: 0 }
     }

@@ -2,7 +2,7 @@
 //! these checks.
 //!
 //! Random bytes hardly ever pass a checksum. So they are also read as a list of payloads that get
-//! correct headers. That reaches the code after the frames.
+//! correct headers. That reaches the code that decodes their payloads.
 
 use bytes::BytesMut;
 use squall_raft::server::codec::{

@@ -172,15 +172,15 @@ pub enum DiskAnomaly {
     Failed(DiskError),
     /// The device had no room for it.
     NoRoom,
-    /// It returned Ok, but made nothing durable.
+    /// The operation returned Ok, but made nothing durable.
     Lied,
-    /// It read from a wrong place.
+    /// The operation read from a wrong place.
     ReadAstray,
-    /// It wrote to a wrong place.
+    /// The operation wrote to a wrong place.
     WroteAstray,
-    /// It would have been misdirected, but the atlas forbids it.
+    /// The operation would have been misdirected, but the atlas forbids it.
     Spared,
-    /// It completed before an operation that was issued earlier.
+    /// The operation completed before an operation that was issued earlier.
     OutOfOrder,
 }
 

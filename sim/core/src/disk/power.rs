@@ -34,9 +34,9 @@ pub(super) const TORN_IN_SECTORS: u64 = 2;
 /// The fate of one unsynced change in a power loss.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WriteFate {
-    /// It is on the medium.
+    /// The write is on the medium.
     Kept,
-    /// It is not on the medium.
+    /// The write is not on the medium.
     Lost,
     /// Only some of the sectors that it touches were written.
     Sectors {
@@ -97,7 +97,7 @@ impl PowerLoss {
     }
 }
 
-/// A power loss in flight.
+/// A power loss in progress.
 struct Failing<'a> {
     kept_ppm: u32,
     draw: &'a Draw<'a>,
@@ -177,7 +177,7 @@ impl Failing<'_> {
     fn file(&mut self, file: &mut File) {
         let edits = std::mem::take(&mut file.edits);
         self.has_gap = false;
-        // The loss of a misdirected write shows only if data is after it, so the other edits are
+        // The loss of a misdirected write shows only if data follows it, so the other edits are
         // settled first.
         let (astray, others): (Vec<_>, Vec<_>) =
             edits.into_iter().partition(|edit| matches!(edit.hold, Hold::Astray { .. }));

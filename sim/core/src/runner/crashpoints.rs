@@ -111,7 +111,7 @@ impl FromStr for Point {
 pub struct Walk {
     /// Crashes at operations of the run.
     pub points: u64,
-    /// Crashes at operations of the recoveries from those.
+    /// The crash points within the recoveries from the first crashes.
     pub recovery_points: u64,
     /// Facts about the run itself.
     pub facts: Facts,
@@ -122,7 +122,7 @@ pub struct Walk {
 /// The part of a run to walk.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Part {
-    /// Only this point.
+    /// The only crash point to try, if one is chosen.
     pub only: Option<Point>,
     /// Walk every nth operation of the run; 0 and 1 mean every one.
     pub every: u64,

@@ -33,8 +33,8 @@ pub struct Support {
     pub arenas: &'static [ArenaKind],
     /// The faults and conditions that it cannot meet in any arena.
     pub cannot: Vec<Capability>,
-    /// Set if [`MessageKind`](crate::scenario::MessageKind) lists the kinds of its messages. Others
-    /// are known only when they are sent.
+    /// Set if [`MessageKind`](crate::scenario::MessageKind) lists this system's message kinds.
+    /// Otherwise a kind is known only once it is sent.
     pub has_listed_kinds: bool,
     /// Set if a run sees its leaders. Otherwise the user's code must report them.
     pub shows_leaders: bool,
@@ -113,7 +113,7 @@ pub trait AnySystem: Sync {
         failed: &dyn Fn(&Ran),
     ) -> Result<Accounted, SettingsError>;
 
-    /// The same without the account.
+    /// Judges a run, and drops its account.
     fn judge(
         &self,
         plan: Arc<Plan>,

@@ -161,11 +161,11 @@ pub fn headline(property: Property) -> String {
 /// The result of a run, before it is compared with the expectation.
 #[derive(Clone, Copy, Debug)]
 pub enum Did<'a> {
-    /// It passed.
+    /// The run passed.
     Nothing,
-    /// It had no healthy quorum from which progress could be demanded; nothing is violated.
+    /// The run had no healthy quorum from which progress could be demanded; nothing is violated.
     Unavailable,
-    /// It violated this property.
+    /// The run violated this property.
     Violated(&'a Violation),
 }
 

@@ -32,7 +32,7 @@ const EVENTS_MAX: usize = 120_000;
 /// The maximum number of characters of an event.
 const TEXT_MAX: usize = 240;
 
-/// The same for a line of a state.
+/// The maximum length of a line of a node's state.
 const STATE_MAX: usize = 2_000;
 
 /// A shorter id could be a part of any other number.

@@ -25,7 +25,7 @@ const BESIDE_NS: u64 = 200_000_000;
 /// first and last ones count.
 const ALIKE_MAX: usize = 2;
 
-/// The last this many faults and crashes after the first blamed value are always told.
+/// This many of the latest faults and crashes after the first blamed value are always told.
 const FAULTS_MAX: usize = 6;
 
 /// This many disk operations before and after a lost write show where its sync is missing.

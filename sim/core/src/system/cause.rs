@@ -56,15 +56,15 @@ pub enum Symptom {
 /// The role in which a node answers a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Answerer {
-    /// It leads, and none of the next three cases applies.
+    /// The node leads, and none of the next three cases applies.
     Leader,
-    /// It has committed nothing since its election.
+    /// The node has committed nothing since its election.
     NewLeader,
-    /// It has led in the same term before its last start.
+    /// The node has led in the same term before its last start.
     RestartedLeader,
     /// A later term has a leader.
     FormerLeader,
-    /// It does not lead.
+    /// The node does not lead.
     Follower,
 }
 

@@ -14,7 +14,7 @@ use squall_raft::types::{LocalTime, NodeId};
 pub struct View {
     /// Sentences without their subject, which is the node.
     pub lines: Vec<String>,
-    /// The same as the fields of a JSON object.
+    /// The node's state as the fields of a JSON object.
     pub fields: serde_json::Value,
 }
 

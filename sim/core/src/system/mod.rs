@@ -104,15 +104,15 @@ impl Abilities {
 pub struct Setup<S: System> {
     /// The plan, without the conditions that the system cannot meet.
     pub plan: Arc<Plan>,
-    /// Its own part of the run.
+    /// The system's own part of the run.
     pub hooks: S::Hooks,
     /// Makes the run's observer.
     pub judge: fn(&S::Hooks, &Plan, Watch) -> S::Judge,
     /// The settings of each node.
     pub nodes: Vec<(NodeId, <S::Process as Process>::Config)>,
-    /// Those of the world.
+    /// The settings of the world.
     pub settings: Settings,
-    /// Those of the driver, if the arena has one.
+    /// The limits of the driver, if the arena has one.
     pub driver: Option<DriverLimits>,
     /// The ids of the clients that use the arena's client of the whole cluster.
     pub cluster_clients: Vec<u64>,

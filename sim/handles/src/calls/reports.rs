@@ -99,7 +99,7 @@ pub struct Return {
     pub call: Arc<Invocation>,
     /// `None` if the future was dropped.
     pub result: Option<Result<Success, Failure>>,
-    /// By the clock of its machine.
+    /// The duration of the call, on the clock of its machine.
     pub took_ns: u64,
     /// The reason why the member at which it was made has ended, if it has.
     pub end: Option<Failure>,

@@ -111,9 +111,9 @@ fn refuses_calls(
 struct Streams {
     leaderships: Leaderships,
     leadership: Leadership,
-    /// It has room for all events.
+    /// An observer with room for all events.
     whole: Observer,
-    /// It has the same filter, and overflows.
+    /// An observer with the same filter, whose queue overflows.
     small: Observer,
     capacity: usize,
     overflow: Overflow,

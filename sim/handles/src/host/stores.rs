@@ -73,7 +73,7 @@ impl Store {
         position(self.host.draw(Draw::Disk), count)
     }
 
-    /// All of this many items, or at least one of them.
+    /// Draws how many of `count` items are returned: all, or at least one.
     fn some_of(&self, count: usize) -> usize {
         (self.below(2 * count + 1) + 1).min(count)
     }

@@ -12,7 +12,7 @@ use squall_raft::types::ClusterId;
 /// The way in which a node with an empty folder becomes a member.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Role {
-    /// It joins by itself, or bootstraps the cluster.
+    /// The node joins by itself, or bootstraps the cluster.
     #[default]
     Voter,
     /// `Builder::learner`.

@@ -22,11 +22,11 @@ pub(super) enum News {
     BackedUp(Arc<calls::Return>),
     /// A backup was refused after this many nanoseconds.
     BackupRefused(u64),
-    /// It hears a start of this member from now on.
+    /// The node accepts the messages of a start of this member from now on.
     Admits(NodeId),
-    /// It exits, and has led until now.
+    /// The node exits, and has led until now.
     ExitsAsLeader,
-    /// It leads the main cluster, and has replaced the first members by the second ones.
+    /// The node leads the main cluster, and has replaced the first members by the second ones.
     Changed(Box<[Configuration; 2]>),
 }
 

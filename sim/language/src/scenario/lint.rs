@@ -49,7 +49,7 @@ impl fmt::Display for Finding {
     }
 }
 
-/// The maximum number of errors and the most warnings that are shown.
+/// The maximum number of errors and of warnings that are shown.
 const FINDINGS_MAX: usize = 100;
 /// The least number of words of a story.
 const STORY_WORDS_MIN: usize = 2;

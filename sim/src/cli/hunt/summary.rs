@@ -26,8 +26,8 @@ use crate::scenario::Mark;
 /// The maximum number of causes in a line about progress.
 const CAUSES_MAX: usize = 3;
 
-/// The maximum number of pairs that never met, and the most unused settings and faults, that the
-/// text names.
+/// The maximum number of pairs that never met, and of unused settings and faults, that the text
+/// names.
 const NAMED_MAX: usize = 10;
 
 /// The sums of a hunt, with all earlier commands that used its state file.

@@ -49,7 +49,7 @@ pub struct Cluster {
 }
 
 /// Runs a test with voters from 1 on, of which node 1 leads. They campaign only on request, and
-/// keep some entries after a snapshot.
+/// keep some entries that a snapshot covers.
 pub fn with_cluster(voters: u64, kept: u64, test: impl AsyncFnOnce(Rc<Cluster>)) {
     static HOOK: Once = Once::new();
     HOOK.call_once(|| {

@@ -260,7 +260,7 @@ impl Records {
         Ok(self.bytes_from(offsets.start)?.saturating_sub(self.bytes_from(offsets.end)?))
     }
 
-    /// The same from an offset on.
+    /// The bytes of the records from an offset on.
     pub fn bytes_from(&mut self, offset: u64) -> Result<u64, LogError> {
         let written = if offset < self.written() { self.log()?.bytes_from(offset)? } else { 0 };
         Ok(written + bytes_of(self.backlog_from(offset)))
@@ -444,7 +444,7 @@ impl Page {
     }
 }
 
-/// Returns whether a page of this many records takes one more, with which it has this many bytes.
+/// Returns whether a page of `records` records takes one more, which brings it to `bytes` bytes.
 const fn fits_page(records: usize, records_max: usize, bytes: u64) -> bool {
     records < records_max && (bytes <= PAGE_BYTES || records == 0)
 }

@@ -89,7 +89,8 @@ impl State {
 /// The two files.
 #[derive(Clone, Debug)]
 pub(super) struct StateFiles {
-    /// In the order of writing. While the first is written, the second is known to be durable.
+    /// The two state files, in the order of writing. While the first is written, the second is
+    /// known to be durable.
     files: [FileName; 2],
     /// The length of each, or `None` if it is missing.
     room: [Option<u64>; 2],

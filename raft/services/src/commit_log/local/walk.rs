@@ -41,7 +41,7 @@ pub(super) struct Scan {
     pub end: Point,
     /// The end of the records that a mark vouches for.
     pub durable: Point,
-    /// The places with a mark after them at which no whole record was found.
+    /// Unreadable ranges that a later mark proves to have been durable.
     pub damage: Vec<Damage>,
 }
 

@@ -38,7 +38,7 @@ pub struct Replicator<E: Env = Standard>(Arc<Owner<E>>);
 struct Owner<E: Env> {
     shared: Arc<Shared<E>>,
     address: Option<String>,
-    /// It has a receiver as long as the address is in use.
+    /// This channel has a receiver as long as the address is in use.
     listening: watch::Sender<()>,
 }
 

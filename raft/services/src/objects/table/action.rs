@@ -1,4 +1,4 @@
-//! The change of one object, without its type.
+//! A type-erased change to one object.
 //!
 //! Not here: the transaction that carries it out ([`super::commit`]).
 

@@ -94,7 +94,7 @@ pub(super) struct Write {
 #[derive(PartialEq)]
 pub(super) enum Rivals {
     All,
-    /// Those with an entry. A build comes to the others later.
+    /// The objects that have an index entry. A build of the index checks the others later.
     Indexed,
 }
 

@@ -23,9 +23,9 @@ use crate::types::NodeId;
 /// One round of answers, and the node that has asked.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::server::handle) struct Round<'a> {
-    /// Its id, and the number of its start.
+    /// The asking node's id, and the number of its start.
     pub me: (NodeId, Option<u64>),
-    /// Its address by the settings.
+    /// The asking node's address according to its settings.
     pub given: Option<&'a str>,
     /// The address of its listener.
     pub bound: &'a str,

@@ -88,7 +88,7 @@ pub(in crate::server::handle) struct Outcome {
 
 /// The reason why a round has no result.
 enum Obstacle {
-    /// It may pass. The start ends with this error if it has not passed in time.
+    /// The obstacle may be temporary. The start ends with this error if it lasts too long.
     Passing(BuildError),
     Final(BuildError),
 }
@@ -220,7 +220,7 @@ impl<E: Env> Search<'_, E> {
         })
     }
 
-    /// One round of a node whose folder has its cluster.
+    /// Evaluates a round of answers for a node whose folder belongs to a cluster.
     async fn resume(&self, round: Round<'_>, known: &Known) -> Result<(Record, String), Obstacle> {
         let Known { record, has_peers, is_new_cluster, has_met_copy } = known;
         let mut copies = round.others().filter(|(_, card)| {
@@ -281,24 +281,14 @@ impl<E: Env> Search<'_, E> {
         Ok((record.clone(), self.own_address(round, *has_peers)?))
     }
 
-    /// One round of a node with an empty folder.
+    /// Evaluates a round of answers for a node with an empty folder, which joins or bootstraps.
     async fn begin(&self, round: Round<'_>) -> Result<(Record, String), Obstacle> {
         let is_ready = self.no_bootstrap.is_none() && self.check_calls(round).is_ok();
         let before = lock(&self.responder.answer).told.bootstrappers;
         lock(&self.responder.answer).told.bootstrappers =
             round.bootstrappers_to_announce(before).filter(|_| is_ready);
 
-        let (calls, has_no_list) = (lock(&self.responder.calls).clone(), round.seen.is_empty());
-        // A calling member may belong to another deployment that had this address before.
-        let names_only_itself = || round.is_alone() && round.bootstrappers().is_ok();
-        let former = calls.member.filter(|(_, has_same_list)| {
-            has_no_list || *has_same_list && names_only_itself() || mutant!(JoinAnyCaller)
-        });
-        let caller = calls
-            .operator
-            .filter(|_| has_no_list || round.is_listed())
-            .or(former.map(|(member, _)| member));
-        let mut seen = self.ask(caller.and_then(|caller| caller.address).as_slice(), false).await;
+        let mut seen = self.ask(self.caller_to_join(round).as_slice(), false).await;
         seen.extend(round.others().map(|(seen, _)| seen.clone()));
 
         let result = match self.find_member(&seen).await {
@@ -309,21 +299,26 @@ impl<E: Env> Search<'_, E> {
         match result {
             Ok((record, address)) => Ok((Record { voters: round.majority(), ..record }, address)),
             Err(Obstacle::Passing(BuildError::Join(why))) => {
-                let told = |seen: &Sighting| match (&seen.card, seen.status()) {
-                    (Ok(card), _) if card.cluster.is_none() => {
-                        format!("{} waits for a cluster, too; ", seen.address)
-                    }
-                    (_, Ok(status)) => format!("{}: {status}; ", seen.address),
-                    (_, Err(why)) => format!("{why}; "),
-                };
-                Err(wait(format!(
-                    "{}{}{why}",
-                    troubles(round),
-                    String::from_iter(BTreeSet::from_iter(seen.iter().map(told)))
-                )))
+                let answers = String::from_iter(BTreeSet::from_iter(seen.iter().map(describe)));
+                Err(wait(format!("{}{answers}{why}", troubles(round))))
             }
             Err(other) => Err(other),
         }
+    }
+
+    /// The address that an operator or a member has left by calling this node, if the node may join
+    /// there.
+    fn caller_to_join(&self, round: Round<'_>) -> Option<String> {
+        let calls = lock(&self.responder.calls).clone();
+        let has_no_list = round.seen.is_empty();
+        let operator = calls.operator.filter(|_| has_no_list || round.is_listed());
+
+        // A calling member may belong to another deployment that had this address before.
+        let names_only_itself = || round.is_alone() && round.bootstrappers().is_ok();
+        let former = calls.member.filter(|(_, has_same_list)| {
+            has_no_list || *has_same_list && names_only_itself() || mutant!(JoinAnyCaller)
+        });
+        operator.or(former.map(|(member, _)| member))?.address
     }
 
     /// Returns the record for the cluster that has answered, if one has.
@@ -469,6 +464,17 @@ impl<E: Env> Search<'_, E> {
 
         lock(&self.responder.answer).cluster = None;
         Err(wait("the answers of the list have changed".to_owned()))
+    }
+}
+
+/// The answer at one address, as a part of a message.
+fn describe(seen: &Sighting) -> String {
+    match (&seen.card, seen.status()) {
+        (Ok(card), _) if card.cluster.is_none() => {
+            format!("{} waits for a cluster, too; ", seen.address)
+        }
+        (_, Ok(status)) => format!("{}: {status}; ", seen.address),
+        (_, Err(why)) => format!("{why}; "),
     }
 }
 

@@ -16,7 +16,7 @@ use super::{Error, Format};
 #[derive(Clone, Copy)]
 pub(super) enum Limits {
     Own,
-    /// Those of the oldest release that knows the value's format.
+    /// The limits of the oldest release that knows the value's format.
     Oldest,
     /// Our own, for a [stored](super::stored) value. Its fields may have markers. Bytes may follow
     /// it, as ciborium allowed.

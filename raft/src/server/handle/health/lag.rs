@@ -11,7 +11,8 @@ use std::collections::VecDeque;
 /// The looks for which a member may be behind.
 const LOOKS: usize = 10;
 
-/// The same during a snapshot, because no bytes move while a large state is encoded or decoded.
+/// The number of looks during a snapshot. It is higher, because no bytes move while a large state
+/// is encoded or decoded.
 const LOOKS_WITH_SNAPSHOT: usize = 30;
 
 /// A snapshot that begins again more often than this makes no progress.

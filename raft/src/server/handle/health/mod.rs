@@ -24,7 +24,8 @@ use crate::types::NodeId;
 /// The time between two looks.
 const ROUND_NS: u64 = 1_000_000_000;
 
-/// The same while the member reads its disk, so that its first figures are not late.
+/// The interval while the member reads its disk. It is short, so that the first metrics are not
+/// late.
 const STARTING_NS: u64 = 100_000_000;
 
 /// Looks at the member and reports its figures, until it has ended.

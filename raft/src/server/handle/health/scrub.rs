@@ -33,7 +33,8 @@ enum Expected {
     /// A piece of a snapshot. The number counts the bytes of its whole records so far.
     Snapshot(Records, u64),
     Header(SegmentId),
-    /// The last reserved byte of a segment. A start refuses a segment that was cut short.
+    /// The last reserved byte of a segment. Reading it detects a truncated file, which the next
+    /// start would refuse.
     LastByte(Reader),
     Frames(Reader),
 }

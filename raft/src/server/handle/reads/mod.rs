@@ -37,10 +37,10 @@ pub enum Consistency {
     /// The same, but a leader relies on clocks and asks nobody. Do not use it on machines that may
     /// be paused: see [`Config::clock_drift_ppm`](crate::Config::clock_drift_ppm).
     Lease,
-    /// It includes the entry with this index, such as that of an [earlier
+    /// The state includes the entry with this index, such as that of an [earlier
     /// command](super::Done::index). It needs no leader.
     AtLeast(LogIndex),
-    /// It is this member's present state, which may be stale. It needs no leader.
+    /// The state is this member's present state, which may be stale. It needs no leader.
     Local,
 }
 

@@ -62,8 +62,8 @@ impl ReadQueue {
         drop(reads);
     }
 
-    /// One read that runs all those that wait now. Later ones may need a later state than it will
-    /// see.
+    /// Combines all waiting reads into one. Reads that arrive afterwards may need a later state, so
+    /// they wait for the next one.
     pub fn all(&self) -> Read {
         let (queue, last) = (self.clone(), lock(&self.0).last);
         Box::new(move |machine| {

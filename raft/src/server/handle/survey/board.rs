@@ -1,6 +1,6 @@
 //! The facts that a member's state machine, its driver and its survey share.
 //!
-//! Not here: the decisions after them ([`super::levels`], [`super::states`]).
+//! Not here: the decisions that produce them ([`super::levels`], [`super::states`]).
 
 use std::any::Any;
 use std::collections::BTreeMap;
@@ -168,7 +168,7 @@ impl Board {
         facts.snapshot_refusal.is_none()
     }
 
-    /// The reason why the last snapshot was refused, if it is in the state itself.
+    /// The reason why the last snapshot was refused, if the state itself is at fault.
     pub fn state_fault(&self) -> Option<String> {
         lock(&self.facts).snapshot_refusal.clone().filter(|why| why != WAITING)
     }

@@ -96,7 +96,7 @@ impl Findings {
     }
 }
 
-/// The same words at each member that has seen the same groups.
+/// Describes a divergence. Members that have seen the same groups produce the same text.
 fn describe(at: LogIndex, mut groups: Vec<Vec<NodeId>>, members: usize) -> String {
     let has_majority = groups.extract_if(.., |group| 2 * group.len() > members).count() > 0;
     let mut odd = groups.concat();

@@ -127,7 +127,8 @@ struct Shared<M> {
     space: Option<Arc<dyn Space>>,
     trust: Arc<Mutex<Trust>>,
     failure: OnceLock<String>,
-    /// Each piece of a snapshot may have the same unknown field.
+    /// The warning is logged once, because each piece of a snapshot may have the same unknown
+    /// field.
     warning: Once,
     /// States that were replaced under the node's lock. A large one takes long to drop.
     replaced: Mutex<Vec<M>>,

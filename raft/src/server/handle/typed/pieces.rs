@@ -21,12 +21,12 @@ const QUICK_NS: u64 = 25_000_000;
 /// A member's experience with the pieces of its state, since its start.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum Trust {
-    /// They are compared with the state.
+    /// The pieces are compared with the state at each snapshot.
     #[default]
     Compared,
-    /// They were right when the state had become too large to compare them each time.
+    /// The pieces were right when the state became too large to compare them each time.
     Proven,
-    /// They have differed from the state.
+    /// The pieces have differed from the state.
     Lost,
 }
 

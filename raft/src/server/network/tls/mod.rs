@@ -59,7 +59,7 @@ struct Shared {
     identity: Identity,
     paths: Option<Paths>,
     credentials: Mutex<Arc<Credentials>>,
-    /// It changes by one assignment, so a panic leaves it whole.
+    /// The files to watch. They change by one assignment, so a panic leaves them consistent.
     watched: AssertUnwindSafe<Option<Arc<tokio::sync::Mutex<Watched>>>>,
     refusal: Mutex<Option<Refusal>>,
 }

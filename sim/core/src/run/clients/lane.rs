@@ -51,7 +51,7 @@ pub(super) struct Shared<S: System> {
     pub(super) caller: S::Caller,
 }
 
-/// One operation at a time.
+/// The part of a client that runs one operation at a time.
 #[derive(Clone)]
 pub(super) struct Lane<S: System> {
     /// The place of its operation in the plan.

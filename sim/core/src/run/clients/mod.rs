@@ -128,7 +128,7 @@ pub struct Totals {
     pub in_flight_max: u64,
     /// Operations in flight now.
     pub in_flight: u64,
-    /// Writes among those.
+    /// The writes in flight.
     pub writes_in_flight: u64,
 }
 
@@ -136,7 +136,8 @@ pub struct Totals {
 #[derive(Clone)]
 pub struct Client<S: System> {
     shared: Shared<S>,
-    /// At least one. A lane's place is the remainder of its handles and generations.
+    /// The client's lanes, at least one. A handle or a generation modulo their number gives its
+    /// lane.
     lanes: Vec<Lane<S>>,
 }
 
@@ -183,8 +184,7 @@ impl<S: System> Client<S> {
         Self { shared, lanes }
     }
 
-    /// The same client, if it leaves the choice of nodes and all retries to the driver's client of
-    /// the whole cluster.
+    /// Lets the client leave the choice of nodes and all retries to a `ClusterClient`.
     #[must_use]
     pub fn through_cluster_client(mut self, is_so: bool) -> Self {
         self.shared.of_cluster = is_so;

@@ -241,7 +241,7 @@ impl Faults {
         self.on_named_event(now_ns, (event, ""), node, cluster, outputs);
     }
 
-    /// The same with the name that `Target::With` asks for.
+    /// Like [`Self::on_event`], with the name that `Target::With` asks for.
     pub(crate) fn on_named_event(
         &mut self,
         now_ns: u64,

@@ -77,8 +77,8 @@ impl Answerers {
         }
     }
 
-    /// The role after the answer that has arrived at a time. `None` if the system has named no
-    /// leader.
+    /// The role of the node whose answer arrived last, up to this time. `None` if the system has
+    /// named no leader.
     pub fn at(&self, at_ns: u64) -> Option<Answerer> {
         self.arrivals.iter().rfind(|(arrived_ns, _)| *arrived_ns <= at_ns)?.1
     }

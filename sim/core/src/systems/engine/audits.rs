@@ -320,7 +320,7 @@ fn audit_synced<S: Subject>(
 }
 
 /// Judges a frame that a running node begins to write. A start takes a frame for rotten if torn
-/// data is after it.
+/// data follows it.
 pub(super) fn audit_frame<S: Subject>(cx: &mut Context<'_, S>, node: NodeId, op: &DiskOp) {
     if let DiskOp::WriteSync { file, .. } = op
         && matches!(Owner::of(file), Owner::Segment(_))

@@ -32,7 +32,7 @@ pub struct Session {
     commands: Vec<(SessionId, u64)>,
     /// The value that the client last read or wrote, by key.
     seen: BTreeMap<u64, Option<Bytes>>,
-    /// For the check of outages.
+    /// The writes that the check of outages follows.
     pub(super) writes: Writes,
 }
 

@@ -1,4 +1,5 @@
-//! Our engine as a system under test, with any [`Subject`] as its state machine.
+//! Bare nodes: our engine without its handle as a system under test, with any [`Subject`] as its
+//! state machine.
 //!
 //! Of this crate, only this module knows the engine's nodes, messages and files.
 //!

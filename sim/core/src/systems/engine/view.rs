@@ -24,7 +24,7 @@ struct OwnView {
     term: u64,
     vote: Option<u64>,
     leader: Option<u64>,
-    /// Those who granted a candidate their vote, or a pre-candidate their pre-vote.
+    /// The nodes that granted a candidate their vote, or a pre-candidate their pre-vote.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     granted: Vec<u64>,
     /// The first entry; 0 in an empty log.

@@ -19,8 +19,8 @@ const SEGMENT_BYTES: u64 = 32 << 10;
 
 const ACK_DELAY_NS: u64 = 40 * MS;
 
-/// The first pause before a repetition, and how often it doubles. Linux proceeds to two minutes,
-/// which no run lasts.
+/// The first pause before a repetition, and how often it doubles. Linux keeps doubling up to two
+/// minutes, which no run lasts.
 const REPEAT_NS: u64 = 200 * MS;
 const DOUBLINGS_MAX: u64 = 3;
 

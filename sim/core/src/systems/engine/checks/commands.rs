@@ -23,9 +23,9 @@ type Number = (SessionId, u64);
 /// The commands that nodes have taken.
 #[derive(Clone, Debug, Default)]
 pub struct Commands {
-    /// Those without an answer, with the times of their arrival, oldest first.
+    /// The commands without an answer, with the times of their arrival, oldest first.
     waiting: Vec<(Asked, Number, u64)>,
-    /// Those that may take effect although nobody waits for them.
+    /// The commands that may take effect although nobody waits for them.
     uncertain: BTreeSet<Number>,
     /// False in an arena that does not show requests.
     are_shown: bool,

@@ -6,7 +6,7 @@
 //! | a node campaigns unasked | It has neither heard a leader nor voted for the shortest election timeout. |
 //! | a node raises its term, with pre-vote on | A majority has granted its pre-vote, or it was told to take over. |
 //! | a candidate campaigns again | Its requests for votes have left it. |
-//! | a node takes over | It has heard no later heartbeat round than that of the admin request. |
+//! | a node takes over | It has heard no later heartbeat round than that of the leader's message to take over. |
 //! | a candidate says that it is the target of a transfer | It was told to take over in the term before. |
 //! | a node grants a pre-vote, or a vote outside of a transfer | It has not restarted for the shortest election timeout. |
 //! | a leader reads by lease | It has told nobody to take over, and nobody leads a later term. |

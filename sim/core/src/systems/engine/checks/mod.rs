@@ -50,54 +50,55 @@ const OPERATORS: Asker = (ClientId(0), RequestHandle(0));
 /// A fact about a node. The checks see the cluster as it was before the fact.
 #[derive(Clone, Copy)]
 pub enum Fact<'a> {
-    /// It sends a message that is no greeting.
+    /// The node sends a message that is no greeting.
     Sent { to: u64, message: &'a Message },
-    /// It sends a greeting.
+    /// The node sends a greeting.
     Greets(&'a Message),
     /// A message arrives, which it may or may not take.
     Arrived,
-    /// It runs in the term `term`, and takes a message.
+    /// The node runs in the term `term`, and takes a message.
     Took { from: u64, term: u64, message: &'a Message },
-    /// It takes a request.
+    /// The node takes a request.
     Asked { by: Asker, request: &'a Request },
-    /// It answers a request.
+    /// The node answers a request.
     Replied { to: Asker, reply: &'a Reply },
-    /// It answers a request with this number, which is not open.
+    /// The node answers a request with this number, which is not open.
     RepliedToNobody(u64),
-    /// It reports something that is no append and no application of an entry.
+    /// The node reports something that is no append and no application of an entry.
     Observed(&'a Observation),
-    /// It appends an entry.
+    /// The node appends an entry.
     Appended,
-    /// It is the first node that applies an index. A command that takes effect has its session and
-    /// its number.
+    /// The node is the first node that applies an index. A command that takes effect has its
+    /// session and its number.
     AppliedFirst { index: u64, command: Option<(SessionId, u64)> },
-    /// It acts by these members, as a look at it has shown.
+    /// The node acts by these members, as a look at it has shown.
     Members(&'a Configuration),
-    /// It has this entry, which names members.
+    /// The node has this entry, which names members.
     NamesMembers(LogId),
-    /// It has saved a snapshot.
+    /// The node has saved a snapshot.
     Saved(&'a SnapshotHeader),
-    /// It begins a disk operation.
+    /// The node begins a disk operation.
     DiskBegan(&'a DiskOp),
-    /// Its disk ends an operation.
+    /// The node's disk ends an operation.
     DiskEnded { what: &'a DiskOp, is_ok: bool },
-    /// Its disk does something other than it was told.
+    /// The node's disk does something other than it was told.
     DiskTouched,
-    /// Its process starts.
+    /// The node's process starts.
     Booted,
-    /// It takes part again, after an earlier process.
+    /// The node takes part again, after an earlier process.
     Restarted,
-    /// It has started without the payloads of these entries.
+    /// The node has started without the payloads of these entries.
     Lacks { lost: &'a [LogId], doubts_members: bool },
-    /// Its process is about to end itself.
+    /// The node's process is about to end itself.
     Halts,
-    /// Its process has ended.
+    /// The node's process has ended.
     Ended,
-    /// Its process continues after a pause.
+    /// The node's process continues after a pause.
     Resumed,
-    /// It was paused, or its clock has jumped or stood still.
+    /// The node was paused, or its clock has jumped or stood still.
     LostTrack,
-    /// It gets another folder: an earlier one of its own, or an empty one for a new incarnation.
+    /// The node gets another folder: an earlier one of its own, or an empty one for a new
+    /// incarnation.
     OtherFolder { is_earlier: bool },
 }
 
@@ -140,7 +141,7 @@ checks! {
     }
 }
 
-/// Both lists, before the first fact.
+/// The counts and the checks at the beginning of a run.
 pub(super) fn of(plan: &Plan) -> (Counts, Checks) {
     let counts = Counts {
         changes: Changes::new(plan.nodes),

@@ -19,7 +19,7 @@ use crate::plan::Plan;
 /// The pipelines between all nodes.
 #[derive(Clone, Debug)]
 pub struct Pipelines {
-    /// For each leader, one for each follower.
+    /// For each leader, its pipeline to each follower.
     all: Vec<Vec<Pipeline>>,
     appends_max: u64,
     bytes_max: u64,

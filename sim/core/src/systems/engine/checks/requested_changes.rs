@@ -141,7 +141,8 @@ impl RequestedChange {
                     || change.gone.contains(node)
                     || before.outgoing().contains(node)
             }
-            // Before the first change, the judge does not know who is a witness.
+            // Before the first change, the judge does not know the witnesses, so it accepts this
+            // error for any member that the change names.
             ChangeError::OtherKind(node) => {
                 before.contains(*node) && named().any(|named| named == node)
             }

@@ -15,7 +15,7 @@ use super::catch_ups::{deliver, entries_after, envelope, order_snapshot};
 use super::lone_node::{LoneNode, STEPS_MAX};
 use crate::disk::Disk;
 
-/// Each entry takes a sector, so a segment holds about six.
+/// The size of a segment. Each entry takes a sector, so it holds about six.
 const SEGMENT_BYTES: u64 = 4_096;
 
 /// The entries after the last snapshot before the disk is full, and the entries afterwards.

@@ -44,7 +44,7 @@ pub(super) enum Mishap {
 /// The time at which the state machine works.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Jobs {
-    /// At a drawn step.
+    /// A job runs at a drawn step.
     Run,
     /// A job begins, and takes as long as anything else happens.
     Last,

@@ -57,7 +57,7 @@ const DRILLS_MAX: u32 = 2;
 /// The starts in a row that lose power.
 const INTERRUPTIONS: u64 = 8;
 
-/// One in this many comes after a start that meets an error.
+/// One in this many of those starts comes after a start that meets an error.
 const ERROR_ONE_IN: u64 = 2;
 
 impl<S: Subject> EngineHooks<S> {

@@ -12,7 +12,7 @@ use squall_raft::types::BootNumber;
 /// The starts that each node hears.
 #[derive(Clone, Debug, Default)]
 pub struct Admissions {
-    /// By a node and another one.
+    /// For each receiver and sender: the sender's boot whose messages the receiver accepts.
     heard: BTreeMap<(u64, u64), BootNumber>,
     /// The `boot` in the messages of each node's present start.
     present: BTreeMap<u64, BootNumber>,

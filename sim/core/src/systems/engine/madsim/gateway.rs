@@ -62,7 +62,7 @@ pub(super) struct Gateway {
 /// Counts of requests.
 #[derive(Default)]
 struct Counts {
-    /// Those whose tasks have not run yet.
+    /// The requests whose tasks have not run yet.
     unsent: AtomicU64,
     unanswered: AtomicU64,
     /// Admin requests without an answer.
@@ -99,7 +99,7 @@ impl Gateway {
         self.counts.unanswered.load(Relaxed)
     }
 
-    /// The same for admin requests, which may wait for other members.
+    /// The number of unanswered admin requests, which may wait for other members.
     pub(super) fn unanswered_requests(&self) -> u64 {
         self.counts.admin_requests.load(Relaxed)
     }

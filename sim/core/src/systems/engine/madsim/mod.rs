@@ -135,7 +135,7 @@ pub struct Madsim<M: StateMachine + Send + 'static> {
     steps: VecDeque<Step<Reply>>,
     cuts: BTreeMap<(usize, usize), u32>,
     base: LinkWeather,
-    /// The conditions of links that had another one than `base`, by sender and receiver.
+    /// The conditions of links that have differed from `base`, by sender and receiver.
     weather: BTreeMap<(usize, usize), LinkWeather>,
     transport: Transport,
     violation: Option<Box<Violation>>,

@@ -26,9 +26,9 @@ const LOOK_EVERY_NS: u64 = 50_000_000;
 /// A member that has lost its disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Renewal {
-    /// It is down, and this was its last incarnation.
+    /// The node is down, and this was its last incarnation.
     Lost(Incarnation),
-    /// It runs in this incarnation, and does not vote yet.
+    /// The node runs in this incarnation, and does not vote yet.
     Back(Incarnation),
 }
 
