@@ -5,11 +5,14 @@ use crate::support::Folder;
 /// The source with the descriptions of all mutants, so that the search includes new ones.
 const MUTANTS: &str = include_str!("../../../raft/src/mutants.rs");
 
-/// The ids and descriptions, from the lines of the form `ID = "description",`.
+/// The ids and descriptions, from rows of the form `ID Name =` with `"description",` below. Of a
+/// wrapped description, only the first line counts.
 fn texts() -> Vec<&'static str> {
-    let bugs =
-        MUTANTS.lines().filter_map(|line| line.trim().strip_suffix("\",")?.split_once(" = \""));
-    bugs.flat_map(|(id, description)| [id, description]).collect()
+    let rows = MUTANTS.lines().zip(MUTANTS.lines().skip(1)).filter_map(|(first, second)| {
+        let id = first.strip_suffix(" =")?.split_whitespace().next()?;
+        Some([id, second.trim().strip_prefix('"')?.trim_end_matches(['"', ',', '\\'])])
+    });
+    rows.flatten().collect()
 }
 
 /// Runs of printable characters, as `strings` finds them.
