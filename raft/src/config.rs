@@ -140,9 +140,9 @@ pub struct Log {
 /// settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Snapshots {
-    /// Entries between two snapshots. 0 is the default. If `bytes` is 0 as well, snapshots are
-    /// taken only on request and to replace damaged entries, so the log grows for ever without
-    /// requests.
+    /// Entries between two snapshots. The default is 0, but a handle's `Builder` sets 50,000. If
+    /// `bytes` is 0 as well, snapshots are taken only on request and to replace damaged entries, so
+    /// the log grows for ever without requests.
     ///
     /// Turn them on when all members run a release that knows them. A member that was away for long
     /// is then sent a snapshot, and an older release cannot read it.

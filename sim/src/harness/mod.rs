@@ -11,18 +11,21 @@ use std::ops::Range;
 use std::process::ExitCode;
 use std::sync::Arc;
 
-pub use self::programs::Programs;
 use squall_harness::application::{self, Actors, Rules, Value, Version};
 pub use squall_harness::application::{Context, Draw, Held, Owed, Sim, Testable};
 use squall_raft::server::handle::Replicated;
 use squall_raft::{ClusterClient, Failure, Machine, Raft};
 
+pub use self::programs::Programs;
 pub(crate) use self::target::Target;
 use crate::disk::Volume;
 use crate::run::subject::Subject;
 
 /// A test target for a [`Machine`]: each scenario and each recorded failure is a test, and
-/// `squall`'s commands run with it.
+/// `squall`'s commands run with it, as in `cargo test --test storm -- squall scenario list`.
+///
+/// The target needs `harness = false` in `Cargo.toml`, unless it calls [`Self::test`]. The
+/// package's `README.md` has a profile that makes the runs fast.
 ///
 /// ```no_run
 /// # use serde::{Deserialize, Serialize};

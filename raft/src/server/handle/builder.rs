@@ -48,7 +48,8 @@ pub enum BuildError {
     /// The node has halted while it started, for example at a damaged log.
     #[error("{0}")]
     Halted(Box<Halted>),
-    /// The member of this folder was removed from its cluster.
+    /// The member of this folder was removed from its cluster. A restart may learn that only after
+    /// it has returned, and [`Raft::ended`] then reports it.
     #[error(
         "found the folder of a member that was removed from its cluster; if `squallctl status` \
          shows a leader among the others, move the folder aside, and the node joins as a new member"

@@ -27,7 +27,7 @@ use crate::server::env::Env;
 /// # Example
 ///
 /// A command that cannot succeed is in the log nevertheless. So its failure is an answer, and never
-/// a panic.
+/// a panic. Clients in other processes also need [`Self::query`] to read.
 ///
 /// ```
 /// use serde::{Deserialize, Serialize};
@@ -70,10 +70,12 @@ pub trait Machine: Default + Serialize + DeserializeOwned + Send + 'static {
 
     /// Raise it when a release adds a command, changes the effect of one, or changes the state.
     /// Commands of the new version are refused, and its snapshots wait, until all members run it.
-    /// Versions begin at 1.
+    /// Versions begin at 1. A program halts at data of a higher version, during its start or after
+    /// it.
     const VERSION: u32 = 1;
 
-    /// Carries out a command. It may take seconds. A panic halts the member.
+    /// Carries out a command. It may take seconds. A panic halts the member. Every member applies
+    /// the same command, so it usually halts all of them, and again at each restart.
     ///
     /// A restart applies old commands again, so each must keep the effect that it had in
     /// [`Applying::version`].

@@ -54,7 +54,12 @@ pub use crate::scenario::Capability;
 ///     type Message = ();
 ///     type Record = Request;
 ///
-///     fn start(journal: Vec<Request>, _: &mut Io<'_, Self>) -> Self {
+///     fn start(journal: Vec<Request>, io: &mut Io<'_, Self>) -> Self {
+///         // Faults with the target `Leader` need this report.
+///         if io.me() == 1 {
+///             io.leads(1);
+///         }
+///
 ///         let mut store = Store::default();
 ///         for request in &journal {
 ///             store.apply(&request.operation);
