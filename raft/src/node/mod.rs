@@ -115,10 +115,6 @@ pub struct Node<S: StateMachine> {
     lacking: Lacking,
     /// The node's identity, once this start is recorded on the disk.
     identity: Option<Box<Identity>>,
-    #[cfg_attr(
-        not(feature = "driver"),
-        expect(dead_code, reason = "only a driver describes a halt")
-    )]
     pub(crate) failed_writes: FailedWrites,
     pub(crate) halt_reason: Option<HaltReason>,
 }
