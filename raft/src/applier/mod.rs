@@ -117,9 +117,9 @@ pub trait StateMachine: Clone {
     }
 
     /// Makes the state durable, together with a note, on a disk of the state machine's own.
-    /// Whatever was applied later must be gone after a crash. From then on, [`Self::persisted`]
-    /// returns the note, also on another state machine that is opened in the same place. A
-    /// [fresh](Self::fresh) state machine replaces the former one.
+    /// Commands that were applied later must be gone after a crash. From then on,
+    /// [`Self::persisted`] returns the note, also on another state machine that is opened in the
+    /// same place. A [fresh](Self::fresh) state machine replaces the former one.
     ///
     /// The default does nothing: the node then restores the state from a snapshot or from the log.
     fn persist(&mut self, note: &dyn Fn() -> Vec<u8>) {

@@ -10,7 +10,7 @@
 //! | `process`, `tap`, `report`, `view` | the program of a machine, and its reports |
 //! | `service`, `store` | any state machine behind a trait object, and the built-in one |
 //! | `calls` | the calls of clients, and their checks |
-//! | `operator`, `errands` | the operator, and the checks of starts |
+//! | `operator`, `admin_calls` | the operator, and the checks of starts |
 //! | `judge`, `roster`, `consensus` | the observer, the member of each machine, and Raft's checks |
 //! | `hooks`, `demands`, `outages` | the calls of the run, and the demands for progress |
 //!

@@ -30,7 +30,7 @@ pub(super) struct SnapshotTransfer {
     /// The number of answered heartbeats after which the parts in flight count as lost. It doubles
     /// with each loss, because a part takes long on a slow link. For the same reason, it begins at
     /// twice the number that the part before has taken.
-    patience: u32,
+    resend_after: u32,
     /// True if the follower has asked for a snapshot. The log may have all entries that it lacks.
     is_repair: bool,
     /// The answers to heartbeats that may still come without a new request for this snapshot; 0 if
@@ -59,7 +59,7 @@ impl SnapshotTransfer {
             room_bytes: 0,
             is_reading: false,
             heartbeats: 0,
-            patience: TIMEOUT.0,
+            resend_after: TIMEOUT.0,
             is_repair: false,
             asked_for: 0,
             furthest: 0,
@@ -84,10 +84,10 @@ impl SnapshotTransfer {
         }
         self.heartbeats += 1;
         self.waited = self.waited.saturating_add(1);
-        let lost = self.heartbeats >= self.patience;
+        let lost = self.heartbeats >= self.resend_after;
         if lost {
             self.go_to(self.offset);
-            self.patience = (2 * self.patience).min(TIMEOUT.1);
+            self.resend_after = (2 * self.resend_after).min(TIMEOUT.1);
             self.room_bytes /= 2;
             self.losses = self.losses.saturating_add(1);
             if self.losses >= REPAIR_LOSSES_MAX {
@@ -103,7 +103,7 @@ impl SnapshotTransfer {
     }
 }
 
-/// The first value of [`SnapshotTransfer::patience`], and the last.
+/// The first value of [`SnapshotTransfer::resend_after`], and the last.
 const TIMEOUT: (u32, u32) = (4, 1_024);
 
 /// The longest timeout that a slow part teaches. It may have been slow because of a fault that is
@@ -111,7 +111,7 @@ const TIMEOUT: (u32, u32) = (4, 1_024);
 const LEARNED_TIMEOUT_MAX: u32 = 128;
 
 /// A repair ends after this many losses without an advance, because the follower gets no entries
-/// meanwhile. It then asks again. [`SnapshotTransfer::patience`] reaches its last value before.
+/// meanwhile. It then asks again. [`SnapshotTransfer::resend_after`] reaches its last value before.
 const REPAIR_LOSSES_MAX: u32 = 10;
 
 /// A follower that begins anew so often without an advance cannot store the snapshot. The leader
@@ -246,7 +246,7 @@ impl Progress {
             shipment.room_bytes = bytes;
             // The first part has arrived. If it was sent again, the follower's disk was the cause,
             // and no slow link.
-            shipment.patience = (shipment.patience / 2).max(TIMEOUT.0);
+            shipment.resend_after = (shipment.resend_after / 2).max(TIMEOUT.0);
         }
     }
 
@@ -283,9 +283,9 @@ impl Progress {
             shipment.go_to(offset);
         }
 
-        shipment.patience = TIMEOUT.0;
+        shipment.resend_after = TIMEOUT.0;
         if offset > shipment.furthest {
-            shipment.patience =
+            shipment.resend_after =
                 shipment.waited.saturating_mul(2).clamp(TIMEOUT.0, LEARNED_TIMEOUT_MAX);
             (shipment.furthest, shipment.losses, shipment.restarts, shipment.waited) =
                 (offset, 0, 0, 0);

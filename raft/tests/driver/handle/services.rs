@@ -1,5 +1,5 @@
-//! What larger services need of a handle: reads that wait, states in pieces, and work beside the
-//! state machine.
+//! The features of a handle for larger services: reads that wait, states in pieces, and work beside
+//! the state machine.
 
 use std::sync::Arc;
 

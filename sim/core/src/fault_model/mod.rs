@@ -3,7 +3,7 @@
 //!
 //! An exception is an [`Excuse`]. Its cause is in the injected faults and the simulator's records.
 //! A check may narrow an excuse by a look into a node, but no state of a node grants one alone.
-//! Where it can, a check asks only when it would fail, so that the counts show which excuses are
+//! A check should ask only when it would fail, so that the counts show which excuses are
 //! needed.
 //!
 //! | module | decides |
