@@ -188,6 +188,11 @@ impl Machine {
         let Ok(DiskReply::Bytes(right)) = self.disk.carry_out(read) else {
             panic!("found no bytes for {read:?}")
         };
+        // A power loss can leave a file without a byte to misread.
+        if right.is_empty() {
+            return right;
+        }
+
         let mut wrong = right.to_vec();
         let last_sector = right.iter().rposition(|byte| *byte != 0).unwrap_or(0) / 512 * 512;
         if fault == Fault::FlippedBit {
