@@ -14,7 +14,7 @@ const LAYERS: &[(&str, &str, &str)] = &[
         "server",
         "compiled > handle > cluster > listener > requests > peers > shared_node > queues > client \
          > network > native > stores > limits > files > connecting > wire > env > pace stats tap > \
-         halted",
+         halted outstanding",
     ),
     // A system and its run call each other, and both ask the fault model.
     (

@@ -3,7 +3,7 @@
 //!
 //! The format is stored in logs, so existing kinds never change and new ones may only be added.
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 
 use crate::types::SessionId;
 
@@ -37,26 +37,47 @@ pub enum Command<B = Bytes> {
 const REGISTER: u8 = 1;
 const SESSION: u8 = 2;
 const TIME: u8 = 3;
-const HEADER: usize = 1 + 3 * 8;
+/// The bytes before the user's command.
+pub(crate) const HEADER: usize = 1 + 3 * 8;
 
 impl<B: AsRef<[u8]>> Command<B> {
     /// Encodes into an entry's payload.
     #[must_use]
     pub fn encode(&self) -> Bytes {
+        let mut bytes = Vec::with_capacity(self.encoded_len());
+        self.write(|piece| bytes.extend_from_slice(piece));
+        bytes.into()
+    }
+
+    /// Like [`Self::encode`], in the spare room of a buffer that the commands of a batch share.
+    pub(crate) fn encode_in(&self, shared: &mut BytesMut) -> Bytes {
+        if self.encoded_len() > shared.capacity() {
+            return self.encode();
+        }
+        self.write(|piece| shared.extend_from_slice(piece));
+        shared.split().freeze()
+    }
+
+    fn encoded_len(&self) -> usize {
+        let mut len = 0;
+        self.write(|piece| len += piece.len());
+        len
+    }
+
+    #[inline]
+    fn write(&self, mut put: impl FnMut(&[u8])) {
         match self {
-            Self::Register => Bytes::from_static(&[REGISTER]),
+            Self::Register => put(&[REGISTER]),
             Self::Session { session, sequence, first_outstanding, command } => {
-                let command = command.as_ref();
-                let mut bytes = Vec::with_capacity(HEADER + command.len());
-                bytes.push(SESSION);
-                for number in [session.0, *sequence, *first_outstanding] {
-                    bytes.extend_from_slice(&number.to_le_bytes());
-                }
-                bytes.extend_from_slice(command);
-                bytes.into()
+                put(&[SESSION]);
+                put([session.0, *sequence, *first_outstanding]
+                    .map(u64::to_le_bytes)
+                    .as_flattened());
+                put(command.as_ref());
             }
             Self::Time { passed_ns, expiry_ns } => {
-                [&[TIME][..], &passed_ns.to_le_bytes(), &expiry_ns.to_le_bytes()].concat().into()
+                put(&[TIME]);
+                put([*passed_ns, *expiry_ns].map(u64::to_le_bytes).as_flattened());
             }
         }
     }

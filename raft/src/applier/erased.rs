@@ -94,6 +94,7 @@ erase! {
         fn query(query: &[u8]) -> Bytes;
         fn digest() -> u64;
         fn is_quick() -> bool;
+        fn has_slow_work(until: crate::types::LogIndex) -> bool;
         fn save(from: Option<&[u8]>) -> Option<Part>;
         fn persisted() -> Option<Bytes>;
         fn has_light_snapshots() -> bool;

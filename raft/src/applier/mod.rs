@@ -71,6 +71,13 @@ pub trait StateMachine: Clone {
         false
     }
 
+    /// Returns whether a [quick](Self::is_quick) state machine has slow work of its own to do with
+    /// the entries up to this one. They are then applied in the background.
+    #[doc(hidden)]
+    fn has_slow_work(&self, _until: LogIndex) -> bool {
+        false
+    }
+
     /// A part of a snapshot of the present state. `from` is `None` for the first part, and then
     /// [`Part::next`] of the part before. The default is `None`: the state machine has no
     /// snapshots, so its node keeps the whole log.

@@ -14,8 +14,10 @@
 //!
 //! Not here: sessions and the state machine ([`crate::applier`]).
 
+use std::any::Any;
 use std::mem::take;
 use std::ops::Range;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
 use super::persisted::Begun;
 use super::{Node, NodePhase, Running, persisted};
@@ -121,6 +123,15 @@ impl<S: StateMachine> Seat<S> {
         self.job += 1;
         (self.applied, self.bound) = (applier.applied(), *applier.bound());
         Some(applier)
+    }
+
+    /// Drops the applier after a panic, as if its job never came back. Returns the entry of the
+    /// command, which the applier has counted already.
+    fn abandon(&mut self) -> LogIndex {
+        drop(self.take());
+        let entry = self.applied;
+        self.applied = entry.prev();
+        entry
     }
 
     /// Puts an applier in its place that was restored from a snapshot. A job that is in flight
@@ -340,11 +351,52 @@ impl<S: StateMachine> Running<S> {
             Pace::AtOnce => true,
             Pace::Quickly => {
                 let many = u64::from(config.limits.append_entries_max);
+                let (applied, commit) = (self.seat.applied(), self.core.commit_index());
+                let is_slow = |applier: &Applier<S>| applier.machine().has_slow_work(commit);
                 self.seat.next.is_empty()
-                    && self.core.commit_index().0 <= self.seat.applied().0.saturating_add(many)
+                    && commit.0 <= applied.0.saturating_add(many)
+                    && !(applied < commit && self.seat.here().is_some_and(is_slow))
             }
             Pace::Simulated | Pace::WhenAsked => false,
         }
+    }
+
+    /// Applies what is committed. Returns the panic of a command if it is to be caught.
+    #[inline]
+    pub(super) fn apply_committed(
+        &mut self,
+        catches_panics: bool,
+        store: &mut Wal,
+        out: &mut Effects<Node<S>>,
+    ) -> Option<Box<CommandPanic>> {
+        while self.seat.applied() < self.core.commit_index() {
+            let index = self.seat.applied().next();
+            // Entries are applied in order, so a payload that is not in memory delays all later
+            // ones.
+            let payload = match self.core.log().payload(index) {
+                View::Ready(payload) => payload,
+                View::Pending => {
+                    self.core.log().id_at(index).into_iter().for_each(|id| store.fetch(id));
+                    break;
+                }
+                View::Damaged(id) => {
+                    self.core.lack(id);
+                    break;
+                }
+            };
+
+            let id = LogId { term: self.core.log().term_at(index).unwrap_or_default(), index };
+            let Some(applier) = self.seat.here_mut() else { break };
+            match catch_unwind(AssertUnwindSafe(|| Applied::by(applier, id, payload))) {
+                Ok(applied) => self.publish(applied, out),
+                Err(panic) if catches_panics => {
+                    return Some(Box::new((self.seat.abandon(), words_of(&*panic))));
+                }
+                Err(panic) => resume_unwind(panic),
+            }
+        }
+        self.seat.count_anew(&mut self.core);
+        None
     }
 
     /// Prepares the next job: counts what waits, and reads it if it is not in memory.
@@ -426,6 +478,23 @@ impl<S: StateMachine> Running<S> {
         }
         self.report(id, outcome, out);
     }
+}
+
+/// The entry of a quick command that has panicked, and the panic's message.
+pub(crate) type CommandPanic = (LogIndex, String);
+
+/// The message of a panic, in one short line.
+pub(crate) fn words_of(panic: &(dyn Any + Send)) -> String {
+    let words = panic
+        .downcast_ref::<&str>()
+        .copied()
+        .or_else(|| panic.downcast_ref::<String>().map(String::as_str));
+    words
+        .unwrap_or("no message")
+        .chars()
+        .take(500)
+        .map(|letter| if letter.is_control() { ' ' } else { letter })
+        .collect()
 }
 
 /// The facts about a snapshot of the state at an applied index.

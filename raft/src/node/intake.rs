@@ -2,12 +2,12 @@
 //!
 //! Not here: the answers (`answers`), which come later.
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 
 use super::request::{Refused, Reply, Request};
 use super::{Effects, Node, NodePhase, Running};
 use crate::applier::StateMachine;
-use crate::applier::command::Command;
+use crate::applier::command::{Command, HEADER};
 use crate::core::role::Role;
 use crate::core::{self, Proposal, Proposals};
 use crate::limit::Limit;
@@ -15,6 +15,10 @@ use crate::membership::ChangeError;
 use crate::observation::Observation;
 use crate::process::{Effect, RequestId};
 use crate::types::LocalTime;
+
+/// The commands of a batch share one allocation of at most this size. One of them may keep it alive
+/// although the others were refused, and the log's cache counts only its own length.
+const SHARED_BYTES_MAX: usize = 64 << 10;
 
 impl<S: StateMachine> Node<S> {
     pub(super) fn on_request(
@@ -24,7 +28,7 @@ impl<S: StateMachine> Node<S> {
         request: Request,
         out: &mut Effects<Self>,
     ) {
-        if let Some(proposal) = self.begin(now, id, request, out) {
+        if let Some(proposal) = self.begin(now, id, request, &mut BytesMut::new(), out) {
             self.propose(now, proposal.into(), out);
         }
     }
@@ -37,10 +41,17 @@ impl<S: StateMachine> Node<S> {
         requests: Vec<(RequestId, Request)>,
         out: &mut Effects<Self>,
     ) {
-        let proposals = requests
-            .into_iter()
-            .filter_map(|(id, request)| self.begin(now, id, request, out))
-            .collect();
+        let lengths = requests.iter().map(|(_, request)| match request {
+            Request::Command { command, .. } => HEADER + command.len(),
+            _ => 0,
+        });
+        let if_it_fits = |sum, len| if sum + len <= SHARED_BYTES_MAX { sum + len } else { sum };
+        let mut shared = BytesMut::with_capacity(lengths.fold(0, if_it_fits));
+
+        let mut proposals = Vec::with_capacity(requests.len());
+        for (id, request) in requests {
+            proposals.extend(self.begin(now, id, request, &mut shared, out));
+        }
         self.propose(now, Proposals::Many(proposals), out);
     }
 
@@ -59,6 +70,7 @@ impl<S: StateMachine> Node<S> {
         now: LocalTime,
         id: RequestId,
         request: Request,
+        shared: &mut BytesMut,
         out: &mut Effects<Self>,
     ) -> Option<Proposal> {
         // A member of an older release may elect another leader during a lease.
@@ -165,7 +177,7 @@ impl<S: StateMachine> Node<S> {
 
         let may_forward =
             self.config.raft.forward_proposals && running.may_forward(now, id, &command, out);
-        Some(Proposal { ticket: id, command: command.encode(), may_forward })
+        Some(Proposal { ticket: id, command: command.encode_in(shared), may_forward })
     }
 }
 

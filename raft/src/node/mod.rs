@@ -44,8 +44,10 @@ mod witness;
 
 use bytes::Bytes;
 
-use self::applying::{Applied, Pace, Seat};
+#[cfg(feature = "driver")]
+pub(crate) use self::applying::words_of;
 pub use self::applying::{Job, duration_ns};
+use self::applying::{Pace, Seat};
 #[doc(hidden)]
 pub use self::audit::Backlog;
 use self::booting::Booting;
@@ -84,7 +86,7 @@ use crate::store::wal::Wal;
 use crate::store::{self, Options, StoreEvent};
 #[doc(inline)]
 pub use crate::store::{Fault, StoreError};
-use crate::types::{IoId, LocalTime, LogId, LogIndex, NodeId};
+use crate::types::{IoId, LocalTime, LogIndex, NodeId};
 
 /// The settings of a node and its empty state machine.
 #[derive(Clone, Debug)]
@@ -112,6 +114,9 @@ pub struct Node<S: StateMachine> {
     pub(crate) trailing_bytes: Option<u64>,
     /// True if equal states may have different digests, so that the driver compares the states.
     pub(crate) ignores_digests: bool,
+    /// True if the driver takes the panic of a quick command from `panic`, and halts the node.
+    pub(crate) catches_panics: bool,
+    pub(crate) panic: Option<Box<applying::CommandPanic>>,
     lacking: Lacking,
     /// The node's identity, once this start is recorded on the disk.
     identity: Option<Box<Identity>>,
@@ -180,6 +185,8 @@ impl<S: StateMachine> Process for Node<S> {
             is_proportional: false,
             trailing_bytes: None,
             ignores_digests: false,
+            catches_panics: false,
+            panic: None,
             lacking: Lacking::default(),
             identity: None,
             failed_writes: FailedWrites::default(),
@@ -471,7 +478,10 @@ impl<S: StateMachine> Node<S> {
 
         running.plan_for_room(&self.store);
         if running.applies_at_once(&self.config.raft, self.pace) {
-            running.apply_committed(&mut self.store, out);
+            if let Some(panic) = running.apply_committed(self.catches_panics, &mut self.store, out)
+            {
+                self.panic = Some(panic);
+            }
         } else {
             running.prepare_job(now, &self.config.raft, self.pace, &mut self.store);
         }
@@ -581,32 +591,5 @@ impl<S: StateMachine> core::Output for EffectSink<'_, S> {
                 self.out.observe(observation);
             }
         }
-    }
-}
-
-impl<S: StateMachine> Running<S> {
-    fn apply_committed(&mut self, store: &mut Wal, out: &mut Effects<Node<S>>) {
-        while self.seat.applied() < self.core.commit_index() {
-            let index = self.seat.applied().next();
-            // Entries are applied in order, so a payload that is not in memory delays all later
-            // ones.
-            let payload = match self.core.log().payload(index) {
-                View::Ready(payload) => payload,
-                View::Pending => {
-                    self.core.log().id_at(index).into_iter().for_each(|id| store.fetch(id));
-                    break;
-                }
-                View::Damaged(id) => {
-                    self.core.lack(id);
-                    break;
-                }
-            };
-
-            let id = LogId { term: self.core.log().term_at(index).unwrap_or_default(), index };
-            let Some(applier) = self.seat.here_mut() else { break };
-            let applied = Applied::by(applier, id, payload);
-            self.publish(applied, out);
-        }
-        self.seat.count_anew(&mut self.core);
     }
 }

@@ -67,6 +67,8 @@ pub mod tap;
 
 mod halted;
 
+mod outstanding;
+
 #[cfg(feature = "mutants")]
 #[doc(hidden)]
 pub mod mutants;

@@ -10,7 +10,6 @@
 pub(super) mod probe;
 mod pulse;
 
-use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
@@ -33,6 +32,8 @@ use super::wire::Hello;
 use super::wire::codec::{self, Incoming, Receiver};
 use crate::node::request::{Refused, Reply, Request};
 use crate::scale::Scale;
+use crate::server::env::tasks::{let_others_run, time_limit};
+use crate::server::outstanding::Outstanding;
 use crate::types::{BootNumber, ClusterId, NodeId};
 
 /// Additional time for each KiB of a write: a rate of one megabyte per second.
@@ -115,7 +116,7 @@ pub struct Client<E: Env> {
     env: E,
     requests: mpsc::Sender<Question>,
     /// Places for the requests that wait for an answer.
-    places: Semaphore,
+    places: Arc<Semaphore>,
     trouble: Arc<Mutex<Option<Trouble>>>,
     /// True if a request was not sent since [`Self::was_missed`].
     missed: AtomicBool,
@@ -137,7 +138,7 @@ struct Question {
 pub(super) type Pending = Option<oneshot::Receiver<Reply>>;
 
 /// Requests that were sent and are not answered. `None` once the connection is over.
-type OpenRequests = Arc<Mutex<Option<BTreeMap<u64, oneshot::Sender<Reply>>>>>;
+type OpenRequests = Arc<Mutex<Option<Outstanding<oneshot::Sender<Reply>>>>>;
 
 impl<E: Env> Drop for Client<E> {
     fn drop(&mut self) {
@@ -157,12 +158,13 @@ impl<E: Env> Client<E> {
     pub(super) fn bound(env: E, mut options: Options, cluster_pin: Arc<ClusterPin>) -> Self {
         options.requests_max = options.requests_max.clamp(1, Semaphore::MAX_PERMITS);
         let (requests, questions) = mpsc::channel(options.requests_max);
-        let places = Semaphore::new(options.requests_max);
+        let places = Arc::new(Semaphore::new(options.requests_max));
         let trouble = Arc::default();
         let connector = Connector {
             env: env.clone(),
             options,
             cluster_pin,
+            places: Arc::clone(&places),
             questions,
             trouble: Arc::clone(&trouble),
             scale: Scale::default(),
@@ -247,6 +249,7 @@ struct Connector<E: Env> {
     options: Options,
     cluster_pin: Arc<ClusterPin>,
     questions: mpsc::Receiver<Question>,
+    places: Arc<Semaphore>,
     trouble: Arc<Mutex<Option<Trouble>>>,
     /// The scale of the times in `options`, for the present dial or connection.
     scale: Scale,
@@ -409,7 +412,7 @@ impl<E: Env> Connector<E> {
     /// Sends requests until the connection is over.
     async fn serve(&mut self, stream: E::Stream, receiver: Receiver) {
         let (read_half, mut write_half) = tokio::io::split(stream);
-        let open: OpenRequests = Arc::new(Mutex::new(Some(BTreeMap::new())));
+        let open: OpenRequests = Arc::new(Mutex::new(Some(Outstanding::default())));
         let heard = Arc::new(ServerSigns {
             answers_pings: receiver.abilities().answers_pings.into(),
             anything: false.into(),
@@ -450,6 +453,12 @@ impl<E: Env> Connector<E> {
                 },
             }
 
+            // Callers that got their answers together are about to ask again. The runtime would run
+            // this task after each of them, so each request would take a write of its own.
+            let callers = self.options.requests_max - self.places.available_permits();
+            if callers > 1 {
+                let_others_run().await;
+            }
             while let Ok(question) = self.questions.try_recv() {
                 self.ask(question, &mut next_id, &open, &mut bytes);
             }
@@ -486,7 +495,7 @@ impl<E: Env> Connector<E> {
         tokio::select! {
             biased;
             sent = sent => sent.map_err(|error: io::Error| error.kind()),
-            () = self.env.sleep_until(deadline) => Err(ErrorKind::TimedOut),
+            () = time_limit(&self.env, deadline) => Err(ErrorKind::TimedOut),
         }
     }
 
@@ -513,9 +522,9 @@ impl<E: Env> Connector<E> {
             if open.len() >= self.options.requests_max {
                 // Callers that gave up have freed their places for others. Their entries here must
                 // not pile up.
-                open.retain(|_, answer| !answer.is_closed());
+                open.retain(|answer| !answer.is_closed());
             }
-            open.insert(*next_id, answer);
+            open.push(*next_id, answer);
         }
     }
 }
@@ -618,7 +627,7 @@ async fn read(
     loop {
         match receiver.next() {
             Ok(Some(Incoming::Reply { id, reply })) => {
-                let answer = lock(&open).as_mut().and_then(|open| open.remove(&id));
+                let answer = lock(&open).as_mut().and_then(|open| open.remove(id));
                 if let Some(answer) = answer {
                     // The caller may have given up.
                     drop(answer.send(reply));

@@ -34,8 +34,10 @@ impl<E: Env> ClientState<E> {
         request: &(dyn Fn() -> Request + Sync),
     ) -> Result<Verdict, Failure> {
         match fence {
-            Some(fence) => self.ask_own(fence, until, request).await,
-            None => self.ask(until, request, &mut Attempts::new()).await,
+            Some(fence) => Box::pin(self.ask_own(fence, until, request)).await,
+            None => {
+                self.ask_with(&mut Retry::default(), until, request, &mut Attempts::new()).await
+            }
         }
     }
 

@@ -1,7 +1,11 @@
 //! A client's link to one member: a connection, or a call within the process.
 
 use std::collections::BTreeMap;
+use std::pin::Pin;
 use std::sync::Arc;
+use std::task::{Context, Poll};
+
+use tokio::sync::oneshot;
 
 use crate::node::request::{Reply, Request};
 use crate::server::client::{Client, Options, Pending, Unanswered};
@@ -9,12 +13,36 @@ use crate::server::connecting::cluster_pin::ClusterPin;
 use crate::server::connecting::dialling::Trouble;
 use crate::server::env::Env;
 use crate::server::env::tasks::Boxed;
+use crate::server::queues::answers::Answer;
 use crate::server::queues::fence::Fence;
 use crate::types::NodeId;
 
 /// Passes a request to a server in this process. Returns `None` if that server has ended.
 pub(in crate::server) type Local =
-    Box<dyn Fn(Request, Option<Fence>) -> Option<Boxed<'static, Reply>> + Send + Sync>;
+    Box<dyn Fn(Request, Option<Fence>) -> Option<LocalReply> + Send + Sync>;
+
+/// The reply that a server in this process will give.
+pub(in crate::server) enum LocalReply {
+    /// The request is in the node's queue. It may wait for long, so it does not keep the node
+    /// alive.
+    Queued(oneshot::Receiver<Answer>),
+    /// A query needs its caller's task to be answered.
+    Call(Boxed<'static, Reply>),
+}
+
+impl Future for LocalReply {
+    type Output = Reply;
+
+    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Reply> {
+        match self.get_mut() {
+            Self::Queued(answer) => Pin::new(answer).poll(context).map(|answer| match answer {
+                Ok(Answer::Reply(reply, _)) => reply,
+                _ => Reply::Unknown,
+            }),
+            Self::Call(call) => call.as_mut().poll(context),
+        }
+    }
+}
 
 /// The attempts of one query that may still get an answer.
 pub(super) type Attempts = BTreeMap<NodeId, Pending>;
@@ -84,12 +112,15 @@ impl<E: Env> Member<E> {
         );
 
         match &self.link {
-            Link::Remote(client) if is_query => {
-                client
-                    .ask_or_wait(request, timeout_ns, earlier.entry(self.options.node).or_default())
-                    .await
+            Link::Remote(client) => {
+                let pending = if is_query {
+                    earlier.entry(self.options.node).or_default()
+                } else {
+                    &mut None
+                };
+                // Allocators are slower for a future above 1 KiB than for two smaller ones.
+                Box::pin(client.ask_or_wait(request, timeout_ns, pending)).await
             }
-            Link::Remote(client) => client.ask(request, timeout_ns).await,
             Link::Local(env, call) => {
                 let reply = call(request, None).ok_or(Unanswered::NeverSent)?;
                 tokio::select! {

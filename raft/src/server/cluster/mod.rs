@@ -83,6 +83,7 @@ use tokio::sync::{Notify, Semaphore, oneshot};
 
 pub use self::admin::{Campaign, Snapshot, Who};
 pub use self::following::Addresses;
+pub(super) use self::member::LocalReply;
 use self::member::{Attempts, Link, Member};
 pub use self::reading::Reading;
 use self::retry::{Retry, Verdict};
@@ -268,7 +269,7 @@ struct ClientState<E: Env> {
 /// A session, which is opened when it is needed, and its commands in flight.
 struct Session {
     window: Mutex<Window>,
-    /// Notified when a number is not awaited any more.
+    /// Notified when a full window may have room again.
     ended: Notify,
     places: Semaphore,
     /// Held by the task that opens the session.
@@ -396,15 +397,24 @@ impl<E: Env> ClusterClient<E> {
             let (shared, at) = (&self.shared, self.shared.free_session());
             let own = &shared.sessions[at];
             // The semaphore is never closed.
-            let _place = shared.in_time(self.deadline_since(began), own.places.acquire()).await?;
+            let _place = match own.places.try_acquire() {
+                Ok(place) => Ok(place),
+                Err(_) => shared.in_time(self.deadline_since(began), own.places.acquire()).await?,
+            };
 
             // Retries keep the sequence number, so that members recognise a duplicate. This loop
             // takes a new number only if the last one has certainly had no effect.
             loop {
                 let until = self.deadline_since(began);
-                let held = match shared.number(at, self.fence, until).await {
-                    Err(Failure::OutOfTime(_)) if self.deadline_since(began) > until => continue,
-                    held => held?,
+                let begun = lock(&own.window).begin();
+                let held = match begun {
+                    Ok(number) => Held { session: own, number },
+                    Err(_) => match Box::pin(shared.number(at, self.fence, until)).await {
+                        Err(Failure::OutOfTime(_)) if self.deadline_since(began) > until => {
+                            continue;
+                        }
+                        held => held?,
+                    },
                 };
 
                 let Number { session, sequence } = held.number;
@@ -537,8 +547,9 @@ struct Held<'a> {
 
 impl Drop for Held<'_> {
     fn drop(&mut self) {
-        lock(&self.session.window).end(self.number);
-        self.session.ended.notify_waiters();
+        if lock(&self.session.window).end(self.number) {
+            self.session.ended.notify_waiters();
+        }
     }
 }
 

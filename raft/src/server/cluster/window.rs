@@ -6,20 +6,19 @@
 //!
 //! Not here: how a member uses the numbers ([`crate::applier::session`]).
 
-use std::collections::BTreeSet;
-
 use crate::types::SessionId;
 
 /// The most that the next number may be ahead of the first awaited one. By default members cache
 /// this many answers, and refuse commands after them.
-const SPAN: u64 = 128;
+const SPAN: u64 = u128::BITS as u64;
 
 /// The open session, if there is one, and its outstanding sequence numbers.
 #[derive(Debug, Default)]
 pub(super) struct Window {
     session: Option<SessionId>,
     last: u64,
-    awaited: BTreeSet<u64>,
+    /// Bit `n` is set if the number `last - n` is awaited.
+    awaited: u128,
 }
 
 /// The session and the number of a command.
@@ -59,26 +58,34 @@ impl Window {
     pub(super) fn begin(&mut self) -> Result<Number, NoNumber> {
         let session = self.session.ok_or(NoNumber::NoSession)?;
         let sequence = self.last + 1;
-        if self.awaited.first().is_some_and(|first| sequence - first >= SPAN) {
+        if self.first().is_some_and(|first| sequence - first >= SPAN) {
             return Err(NoNumber::Full);
         }
         self.last = sequence;
-        self.awaited.insert(sequence);
+        self.awaited = self.awaited << 1 | 1;
         Ok(Number { session, sequence })
     }
 
-    /// Notes that a number is not awaited any more.
-    pub(super) fn end(&mut self, number: Number) {
-        if self.session == Some(number.session) {
-            self.awaited.remove(&number.sequence);
+    /// Notes that a number is not awaited any more. Returns whether that may help a command that
+    /// has found the window full. That window may have belonged to an expired session.
+    pub(super) fn end(&mut self, number: Number) -> bool {
+        let age = self.last.wrapping_sub(number.sequence);
+        if self.session != Some(number.session) || age >= SPAN {
+            return true;
         }
+        self.awaited &= !(1 << age);
+        age == SPAN - 1
+    }
+
+    fn first(&self) -> Option<u64> {
+        self.awaited.checked_ilog2().map(|age| self.last - u64::from(age))
     }
 
     /// The first awaited number, which a command carries whenever it is sent.
     pub(super) fn first_awaited(&self, number: Number) -> u64 {
-        let first = self.awaited.first().filter(|_| self.session == Some(number.session));
+        let first = self.first().filter(|_| self.session == Some(number.session));
         // After a session has expired, we no longer know which of its commands are outstanding.
-        first.copied().unwrap_or(1).min(number.sequence)
+        first.unwrap_or(1).min(number.sequence)
     }
 }
 

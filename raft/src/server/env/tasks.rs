@@ -6,10 +6,12 @@ use std::collections::BTreeMap;
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::task::Poll;
 
 use tokio::sync::Notify;
 
 use super::{Env, Task as _};
+use crate::types::LocalTime;
 
 /// All tasks of a server that have not ended.
 pub(in crate::server) struct Tasks<E: Env> {
@@ -146,6 +148,26 @@ pub(in crate::server) fn lock<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, 
 
 /// A future whose code stays with the function that has made it.
 pub(in crate::server) type Boxed<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
+
+/// Like [`Env::sleep_until`], but makes its timer at the first poll. That suits the time limit of
+/// work that is mostly done at once.
+pub(in crate::server) async fn time_limit<E: Env>(env: &E, at: LocalTime) {
+    env.sleep_until(at).await;
+}
+
+/// Puts the task at the end of the runtime's queue. `yield_now` would also wait for a poll of the
+/// sockets, and needs tokio's runtime.
+pub(in crate::server) async fn let_others_run() {
+    let mut has_yielded = false;
+    std::future::poll_fn(|context| {
+        if std::mem::replace(&mut has_yielded, true) {
+            return Poll::Ready(());
+        }
+        context.waker().wake_by_ref();
+        Poll::Pending
+    })
+    .await;
+}
 
 /// Returns whether a future ended in time.
 pub(in crate::server) async fn within<E: Env>(

@@ -19,10 +19,11 @@ use crate::node::request::{Reply, Request};
 use crate::node::{HaltReason, Needed, Node, NodeConfig, UnderWay};
 use crate::observation::Observation;
 use crate::process::{Effect, FileName};
+use crate::server::cluster::LocalReply;
 use crate::server::env::Env;
 use crate::server::env::tasks::Boxed;
 use crate::server::limits::Limits;
-use crate::server::queues::answers::{Answer, ReplyTo};
+use crate::server::queues::answers::ReplyTo;
 use crate::server::queues::fence::Fence;
 use crate::server::queues::progress::Progress;
 use crate::server::shared_node::SharedNode;
@@ -70,7 +71,9 @@ pub(super) fn launcher<S: StateMachine + Send + 'static, E: Env>(
     mut tap: OwnTap<S>,
 ) -> Launcher<E> {
     Box::new(|Launch { env, raft, boot, peers, limits, listener, mut profile, hub }| {
-        profile.has_slow_queries = !machine.is_quick();
+        // A `Machine` promises nothing about its queries, and the first one may decode its state.
+        let is_typed = profile.gate.as_ref().is_some_and(|gate| gate.compares_states());
+        profile.has_slow_queries = is_typed || !machine.is_quick();
         tap.iter_mut().for_each(|tap| tap.launched(raft.cluster, raft.me.node, profile.origin));
         let feeder = Box::new(Feeder::new(hub, raft.me.node, tap));
         let config = ServerConfig {
@@ -121,6 +124,8 @@ pub(super) trait AnyNode: Send + Sync {
     /// Returns whether the disk was read, and the core meets a condition.
     fn has_core_that(&self, holds: &dyn Fn(&Core) -> bool) -> bool;
     fn has_address_in_log(&self, address: &str) -> bool;
+    /// Does some short work under the node's lock.
+    fn between_steps(&self, work: &dyn Fn());
     /// The state machine is away from the node while it decodes a state or applies commands.
     fn is_machine_away(&self) -> bool;
     fn snapshots_under_way(&self) -> Vec<UnderWay>;
@@ -134,19 +139,17 @@ pub(super) trait AnyNode: Send + Sync {
 }
 
 impl dyn AnyNode {
-    /// Like [`AnyNode::call`]. A fenced request may wait for long, so it does not keep the node
-    /// alive.
-    pub(super) fn submit(
-        self: Arc<Self>,
-        request: Request,
-        fence: Option<Fence>,
-    ) -> Boxed<'static, Reply> {
-        let Some(fence) = fence else { return self.call(request) };
+    /// Passes on a request of this member's own client.
+    pub(super) fn submit(self: Arc<Self>, request: Request, fence: Option<Fence>) -> LocalReply {
+        if fence.is_none() && !matches!(request, Request::Command { .. }) {
+            return LocalReply::Call(self.call(request));
+        }
         let (caller, answer) = oneshot::channel();
-        self.request(request, ReplyTo::Fenced(fence, caller));
-        Box::pin(async {
-            if let Ok(Answer::Reply(reply, _)) = answer.await { reply } else { Reply::Unknown }
-        })
+        match fence {
+            Some(fence) => self.request(request, ReplyTo::Fenced(fence, caller)),
+            None => self.request(request, ReplyTo::Caller(caller)),
+        }
+        LocalReply::Queued(answer)
     }
 }
 
@@ -181,6 +184,10 @@ impl<S: StateMachine + Send + 'static, E: Env> AnyNode for SharedNode<S, E> {
 
     fn has_address_in_log(&self, address: &str) -> bool {
         self.look(|node| node.members().address(self.me) == Some(address))
+    }
+
+    fn between_steps(&self, work: &dyn Fn()) {
+        self.look(|_| work());
     }
 
     fn is_machine_away(&self) -> bool {

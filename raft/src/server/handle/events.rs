@@ -187,6 +187,11 @@ pub(super) struct Hub {
     is_removed: AtomicBool,
     /// Notified when the view has changed, and at the end.
     changed: Notify,
+    /// True from the beginning of a shutdown. Each call checks it, so it needs no lock.
+    is_closed: AtomicBool,
+    /// Notified at both ends of a shutdown. Tasks wait here for a member's whole life, and
+    /// `changed` would wake them at each commit.
+    ending: Notify,
 }
 
 #[derive(Default)]
@@ -267,6 +272,19 @@ impl Hub {
         }
     }
 
+    /// Fails with the reason why the member has ended, if it has.
+    pub fn ensure_open(&self) -> Result<(), Failure> {
+        if self.is_closed.load(Ordering::Acquire) { self.view().map(drop) } else { Ok(()) }
+    }
+
+    /// Waits for [`Self::close`].
+    pub async fn closed(&self) {
+        let ending = self.ending.notified();
+        if self.view().is_ok() {
+            ending.await;
+        }
+    }
+
     pub fn is_removed(&self) -> bool {
         self.is_removed.load(Ordering::Acquire)
     }
@@ -287,6 +305,8 @@ impl Hub {
             state.publish(&Event::Leadership(state.view.leadership));
         }
         state.ended = Some(why);
+        self.is_closed.store(true, Ordering::Release);
+        self.ending.notify_waiters();
         self.changed.notify_waiters();
     }
 
@@ -301,17 +321,17 @@ impl Hub {
             .filter_map(|queue| queue.upgrade())
             .for_each(|queue| lock(&queue).close());
         state.is_over = true;
-        self.changed.notify_waiters();
+        self.ending.notify_waiters();
     }
 
     /// Waits for [`Self::end`], and returns the reason.
     pub async fn ended(&self) -> Failure {
         loop {
-            let changed = self.changed.notified();
+            let ending = self.ending.notified();
             if lock(&self.state).is_over || mutant!(EndedTooEarly) && self.view().is_err() {
                 return self.view().err().unwrap_or(Failure::Stopped);
             }
-            changed.await;
+            ending.await;
         }
     }
 

@@ -74,8 +74,16 @@ pub trait Machine: Default + Serialize + DeserializeOwned + Send + 'static {
     /// it.
     const VERSION: u32 = 1;
 
-    /// Carries out a command. It may take seconds. A panic halts the member. Every member applies
-    /// the same command, so it usually halts all of them, and again at each restart.
+    /// Set it if every command takes far less than a millisecond, and never blocks. A member then
+    /// applies commands in the step that commits them, which saves two switches of threads for each
+    /// batch. Heartbeats wait meanwhile. Reads and snapshots may still take long.
+    ///
+    /// Members may differ in it, so it needs no new [`Self::VERSION`].
+    const IS_QUICK: bool = false;
+
+    /// Carries out a command. It may take seconds, unless [`Self::IS_QUICK`] is set. A panic halts
+    /// the member. Every member applies the same command, so it usually halts all of them, and
+    /// again at each restart.
     ///
     /// A restart applies old commands again, so each must keep the effect that it had in
     /// [`Applying::version`].

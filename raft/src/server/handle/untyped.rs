@@ -116,7 +116,7 @@ impl<E: Env> Untyped<E> {
     }
 
     pub fn client(&self) -> Result<&ClusterClient<E>, Failure> {
-        self.inner.hub.view().map(|_| &self.client)
+        self.inner.hub.ensure_open().map(|()| &self.client)
     }
 
     #[inline(never)]
@@ -168,7 +168,7 @@ impl<E: Env> Untyped<E> {
 impl<E: Env> Inner<E> {
     /// The node, or the reason why the member has ended.
     pub fn running(&self) -> Result<Arc<dyn AnyNode>, Failure> {
-        self.hub.view().and_then(|_| self.shared.upgrade().ok_or(Failure::Stopped))
+        self.hub.ensure_open().and_then(|()| self.shared.upgrade().ok_or(Failure::Stopped))
     }
 
     #[inline(never)]

@@ -14,12 +14,10 @@
 //!
 //! A user's stores work on this thread, too. Not here: the operations ([`crate::server::files`]).
 
-use std::io;
 use std::path::PathBuf;
-use std::sync::mpsc;
-use std::sync::{Arc, Condvar, Mutex};
-use std::thread;
+use std::sync::{Arc, Condvar, Mutex, mpsc};
 use std::time::Duration;
+use std::{io, thread};
 
 use tokio::sync::oneshot;
 
@@ -137,6 +135,9 @@ impl DiskThread {
     /// Carries out one operation, after all earlier ones. It continues even if nobody waits for it
     /// any more.
     pub(in crate::server) async fn execute(&self, op: DiskOp) -> DiskResult {
+        if let Some(result) = self.0.0.write_in_place(&op) {
+            return result;
+        }
         let (done, ended) = oneshot::channel();
         self.0.0.hand_over(Job::Disk(op, done))?;
         // The thread has panicked. The state of the disk is unknown, so it cannot be relied on.
@@ -178,6 +179,19 @@ impl DiskThread {
 }
 
 impl DiskQueue {
+    /// Writes a batch of the log to a folder in memory, which takes less time than waking the
+    /// thread. Returns `None` for any other operation.
+    fn write_in_place(&self, op: &DiskOp) -> Option<DiskResult> {
+        let is_short = matches!(op, DiskOp::WriteSync { bytes, .. } if bytes.len() <= 1 << 20);
+        if !self.is_in_memory || !is_short || self.stores.takes(op) {
+            return None;
+        }
+        match &mut lock(&self.state).files {
+            FolderUse::Idle(Volume::Memory(disk)) => Some(disk.execute(op)),
+            _ => None,
+        }
+    }
+
     fn hand_over(self: &Arc<Self>, job: Job) -> Result<(), DiskError> {
         let mut state = lock(&self.state);
         if matches!(state.files, FolderUse::Leaving(_) | FolderUse::Released) {
@@ -198,7 +212,11 @@ impl DiskQueue {
             }
             state.jobs = Some(jobs);
         }
-        state.jobs.as_ref().and_then(|jobs| jobs.send(job).ok()).ok_or(DiskError::Io)
+
+        // The woken thread often takes this processor at once, and needs the lock first.
+        let jobs = state.jobs.clone();
+        drop(state);
+        jobs.and_then(|jobs| jobs.send(job).ok()).ok_or(DiskError::Io)
     }
 
     /// The main loop of the thread.

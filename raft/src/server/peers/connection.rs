@@ -20,7 +20,7 @@ use crate::applier::StateMachine;
 use crate::message::Message;
 use crate::process::{Input, Label as _, Lane};
 use crate::server::env::Env;
-use crate::server::env::tasks::Tasks;
+use crate::server::env::tasks::{Tasks, time_limit};
 use crate::server::queues::lanes::Lanes;
 use crate::server::shared_node::SharedNode;
 use crate::server::stats::add;
@@ -208,7 +208,7 @@ impl<S: StateMachine + Send + 'static, E: Env> Writer<'_, S, E> {
         tokio::select! {
             biased;
             sent = sent => sent.is_ok(),
-            () = env.sleep_until(deadline) => {
+            () = time_limit(env, deadline) => {
                 add(&self.shared.counters.write_timeouts, 1);
                 false
             }

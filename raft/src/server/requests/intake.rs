@@ -4,15 +4,13 @@
 //! Read next: [`super::status`] and [`crate::server::shared_node::gate`], which see each request
 //! first.
 
-use std::future::poll_fn;
-use std::task::Poll;
-
 use crate::applier::StateMachine;
 use crate::membership::ChangeError;
 use crate::node::Node;
 use crate::node::request::{Refused, Reply, Request};
 use crate::process::{Input, RequestId};
 use crate::server::env::Env;
+use crate::server::env::tasks::let_others_run;
 use crate::server::queues::answers::{Answer, ReplyTo};
 use crate::server::queues::fence::take_fenced;
 use crate::server::queues::waiting::Asked;
@@ -119,7 +117,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         let mut open = |(request, reply_to)| {
             state.next_request += 1;
             let id = RequestId(state.next_request);
-            state.open.insert(id, reply_to);
+            state.open.push(id.0, reply_to);
             (id, request)
         };
         if batch.len() > 1 {
@@ -131,18 +129,4 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             Input::Request { id, request }
         })
     }
-}
-
-/// Puts the task at the end of the runtime's queue. `yield_now` would also wait for a poll of the
-/// sockets, and needs tokio's runtime.
-async fn let_others_run() {
-    let mut has_yielded = false;
-    poll_fn(|context| {
-        if std::mem::replace(&mut has_yielded, true) {
-            return Poll::Ready(());
-        }
-        context.waker().wake_by_ref();
-        Poll::Pending
-    })
-    .await;
 }

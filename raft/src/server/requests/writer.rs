@@ -12,6 +12,7 @@ use tokio::sync::{Notify, OwnedSemaphorePermit};
 use crate::applier::StateMachine;
 use crate::node::request::{Refused, Reply};
 use crate::server::env::Env;
+use crate::server::env::tasks::time_limit;
 use crate::server::queues::answers::{Numbered, Ready};
 use crate::server::queues::due::Due;
 use crate::server::shared_node::SharedNode;
@@ -160,7 +161,7 @@ where
         tokio::select! {
             biased;
             sent = sent => sent.is_ok(),
-            () = env.sleep_until(deadline) => {
+            () = time_limit(env, deadline) => {
                 add(&counters.write_timeouts, 1);
                 false
             }

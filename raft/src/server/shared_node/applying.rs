@@ -12,7 +12,7 @@ use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
 use super::{NodeState, SharedNode};
 use crate::applier::{Applier, StateMachine};
-use crate::node::{HaltReason, Job, Node};
+use crate::node::{HaltReason, Job, Node, words_of};
 use crate::server::env::Env;
 use crate::types::LogIndex;
 
@@ -124,10 +124,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
                 state.node.finish(now, job, &mut state.effects);
             }
             Ok(_) => {}
-            Err(words) => {
-                state.last_words = (!mutant!(PanickedCommandUnnamed)).then_some(words);
-                self.halt(&mut state, HaltReason::Panic);
-            }
+            Err(words) => self.halt_at_panic(&mut state, words),
         }
 
         // The next job would take the state machine again before they get the lock.
@@ -136,6 +133,19 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             state = self.wait(state);
         }
         state
+    }
+
+    /// Halts the node if a quick command has panicked in its last step.
+    pub(super) fn halt_if_panicked(&self, state: &mut NodeState<S>) {
+        if let Some(panic) = state.node.panic.take().filter(|_| state.halted.is_none()) {
+            let (entry, words) = *panic;
+            self.halt_at_panic(state, describe_panic(entry.prev(), entry, &words));
+        }
+    }
+
+    fn halt_at_panic(&self, state: &mut NodeState<S>, words: String) {
+        state.last_words = (!mutant!(PanickedCommandUnnamed)).then_some(words);
+        self.halt(state, HaltReason::Panic);
     }
 
     /// Gives read access to the node and its state machine. Waits for the job in flight.
@@ -161,20 +171,6 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             self.state()
         })
     }
-}
-
-/// The message of a panic, in one short line.
-pub(super) fn words_of(panic: &(dyn Any + Send)) -> String {
-    let words = panic
-        .downcast_ref::<&str>()
-        .copied()
-        .or_else(|| panic.downcast_ref::<String>().map(String::as_str));
-    words
-        .unwrap_or("no message")
-        .chars()
-        .take(500)
-        .map(|letter| if letter.is_control() { ' ' } else { letter })
-        .collect()
 }
 
 /// A job begins its snapshot before its first command. The applier counts a command before it

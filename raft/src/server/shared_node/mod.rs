@@ -40,7 +40,6 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, Weak};
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{Notify, Semaphore, mpsc};
 
-use self::applying::words_of;
 use self::profile::{BackupReads, Profile};
 use self::report::{LeaderEvent, Leadership, Span};
 use super::env::{AboutDisk, Env};
@@ -60,9 +59,10 @@ use crate::applier::StateMachine;
 use crate::core::audit::ensure;
 use crate::message::Body;
 use crate::node::request::Reply;
-use crate::node::{HaltReason, Node, NodeConfig};
+use crate::node::{HaltReason, Node, NodeConfig, words_of};
 use crate::observation::Observation;
-use crate::process::{Boot, DiskOp, Effect, Effects, Input, OpId, Process, RequestId};
+use crate::process::{Boot, DiskOp, Effect, Effects, Input, OpId, Process};
+use crate::server::outstanding::Outstanding;
 use crate::status::ProblemKind;
 use crate::store::log_store::LogOp;
 use crate::store::snapshot::parse_draft;
@@ -139,7 +139,7 @@ pub(super) struct NodeState<S: StateMachine> {
     /// The index and the term of the members that were looked at last.
     members_since: Option<(LogIndex, Option<Term>)>,
     /// The destinations of the answers that are still missing.
-    pub(super) open: BTreeMap<RequestId, ReplyTo>,
+    pub(super) open: Outstanding<ReplyTo>,
     pub(super) next_request: u64,
     pub(super) halted: Option<HaltReason>,
     /// The details of a halt that neither the state machine nor a store describes.
@@ -222,13 +222,14 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         node.answer_when_asked();
         node.apply_when_asked();
         node.expect_meetings();
+        node.catches_panics = true;
         node.ignores_digests = profile.gate.as_ref().is_some_and(|gate| gate.compares_states());
         node.trailing_bytes = profile.trailing_bytes;
         if profile.snapshots_in_proportion {
             node.snapshot_in_proportion();
         }
 
-        let open = BTreeMap::new();
+        let open = Outstanding::default();
         let (halted, stopping, applies) = (None, false, false);
         let (lanes, members_since) = (BTreeMap::new(), None);
         let state = NodeState {
@@ -314,7 +315,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
     pub(super) fn step_locked(&self, input: Input<Node<S>>, state: &mut NodeState<S>) {
         let now = self.env.now();
         state.tap.input(now, &input);
-        // Quick commands are applied in this call. The lock's poison halts the node.
+        // The lock's poison halts the node.
         if let Err(panic) =
             catch_unwind(AssertUnwindSafe(|| state.node.handle(now, input, &mut state.effects)))
         {
@@ -457,7 +458,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
                     }
                 }
                 Effect::Reply { to, reply } => {
-                    if let Some(reply_to) = state.open.remove(&to) {
+                    if let Some(reply_to) = state.open.remove(to.0) {
                         reply_to.send_reply(reply, &self.room, &self.counters);
                     }
                 }
@@ -496,9 +497,10 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         }
 
         state.effects = effects;
+        self.halt_if_panicked(state);
         state.queue_log_ops();
         for (id, query) in state.node.take_answerable() {
-            if let Some(reply_to) = state.open.remove(&id) {
+            if let Some(reply_to) = state.open.remove(id.0) {
                 reply_to.send(Answer::Query(id, query));
             }
         }
@@ -626,7 +628,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
 }
 
 fn answer_all<S: StateMachine>(state: &mut NodeState<S>, reply: &Reply) {
-    for (_, reply_to) in std::mem::take(&mut state.open) {
+    for reply_to in std::mem::take(&mut state.open).into_values() {
         reply_to.send(Answer::Reply(reply.clone(), None));
     }
 }

@@ -11,9 +11,9 @@ use bytes::Bytes;
 use tokio::sync::{SemaphorePermit, oneshot};
 
 use super::SharedNode;
-use super::applying::words_of;
 use crate::applier::StateMachine;
 use crate::node::request::{Refused, Reply, Request};
+use crate::node::words_of;
 use crate::process::{Effect, RequestId};
 use crate::server::env::Env;
 use crate::server::queues::answers::{Answer, Ready, ReplyTo, bytes_of};

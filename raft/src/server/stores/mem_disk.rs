@@ -16,6 +16,9 @@ use crate::server::files::{Disk, wait_for};
 use crate::store::zeros;
 use crate::types::BootNumber;
 
+/// An allocator reuses blocks of this size. It would map new pages for each whole file.
+const BLOCK_BYTES: usize = 32 << 10;
+
 /// A folder in memory, for [`Native::in_memory`](crate::Native::in_memory). Clones share the
 /// content, so a server can be started again from it. Only one server may use it at a time.
 /// Reserved space takes no memory.
@@ -31,8 +34,8 @@ struct Content {
 
 #[derive(Default)]
 struct File {
-    /// The first bytes. All others are zeros.
-    bytes: Vec<u8>,
+    /// The first bytes of each block, by its offset. All other bytes are zeros.
+    blocks: BTreeMap<u64, Vec<u8>>,
     len: u64,
 }
 
@@ -62,7 +65,9 @@ impl MemDisk {
     /// The bytes of memory that the content of the files takes.
     #[must_use]
     pub fn used_bytes(&self) -> u64 {
-        lock(&self.0).files.values().map(|file| file.bytes.capacity() as u64).sum()
+        let content = lock(&self.0);
+        let blocks = content.files.values().flat_map(|file| file.blocks.values());
+        blocks.map(|block| block.capacity() as u64).sum()
     }
 
     /// A name that no other folder has. Those of real folders are absolute.
@@ -118,9 +123,7 @@ impl Disk for MemDisk {
             }
             DiskOp::Remove { file } => _ = content.files.remove(file).ok_or(DiskError::NotFound)?,
             DiskOp::Truncate { file, len } => {
-                let file = content.growing(file, *len)?;
-                file.bytes.truncate(usize::try_from(*len).unwrap_or(usize::MAX));
-                file.len = *len;
+                content.growing(file, *len)?.truncate(*len);
             }
             DiskOp::List => return Ok(DiskReply::Files(content.list())),
         }
@@ -156,36 +159,60 @@ impl Content {
 
 impl File {
     /// Returns `None` if there is no memory for the bytes.
-    fn write(&mut self, offset: u64, bytes: &[u8]) -> Option<()> {
-        if bytes.is_empty() {
-            return Some(());
+    fn write(&mut self, mut offset: u64, mut bytes: &[u8]) -> Option<()> {
+        // No file is longer than the address space.
+        isize::try_from(offset.checked_add(bytes.len() as u64)?).ok()?;
+        while !bytes.is_empty() {
+            let (start, within) = locate(offset);
+            let piece = bytes.split_off(..bytes.len().min(BLOCK_BYTES - within))?;
+            offset += piece.len() as u64;
+            self.len = self.len.max(offset);
+
+            let block = self.blocks.entry(start).or_default();
+            // A log writes zeros ahead of its frames.
+            if within < block.len() || zeros::last_nonzero(piece).is_some() {
+                block.try_reserve_exact(BLOCK_BYTES - block.len()).ok()?;
+                block.resize(block.len().max(within), 0);
+                let (over, after) = piece.split_at(piece.len().min(block.len() - within));
+                block[within..][..over.len()].copy_from_slice(over);
+                block.extend_from_slice(after);
+            }
         }
-        let begin = usize::try_from(offset).ok()?;
-        let end = begin.checked_add(bytes.len())?;
-        // A log writes zeros ahead of its frames.
-        if begin < self.bytes.len() || zeros::last_nonzero(bytes).is_some() {
-            self.bytes.try_reserve(end.saturating_sub(self.bytes.len())).ok()?;
-            self.bytes.resize(self.bytes.len().max(end), 0);
-            self.bytes[begin..end].copy_from_slice(bytes);
-        }
-        self.len = self.len.max(end as u64);
         Some(())
     }
 
     /// Returns `None` if there is no memory for the bytes.
     fn read(&self, offset: u64, len: u64) -> Option<Bytes> {
         let len = usize::try_from(self.len.saturating_sub(offset).min(len)).ok()?;
-        let written = usize::try_from(offset)
-            .ok()
-            .and_then(|begin| self.bytes.get(begin..))
-            .unwrap_or_default();
-        if let Some(zeros) = zeros::shared(len).filter(|_| written.is_empty()) {
+        let blocks = self.blocks.range(locate(offset).0..offset + len as u64);
+        if let Some(zeros) = zeros::shared(len)
+            && blocks.clone().all(|(_, block)| block.is_empty())
+        {
             return Some(zeros);
         }
+
         let mut bytes = Vec::new();
         bytes.try_reserve_exact(len).ok()?;
-        bytes.extend_from_slice(&written[..len.min(written.len())]);
+        for (&start, block) in blocks {
+            bytes.resize(usize::try_from(start.saturating_sub(offset)).ok()?, 0);
+            let written = block.get(locate(offset.max(start)).1..).unwrap_or_default();
+            bytes.extend_from_slice(&written[..written.len().min(len - bytes.len())]);
+        }
         bytes.resize(len, 0);
         Some(bytes.into())
     }
+
+    fn truncate(&mut self, len: u64) {
+        let (start, within) = locate(len);
+        drop(self.blocks.split_off(&len));
+        self.blocks.entry(start).and_modify(|block| block.truncate(within));
+        self.len = len;
+    }
+}
+
+/// The offset of the block that has a byte, and the byte's place in it.
+#[expect(clippy::cast_possible_truncation, reason = "the place is below `BLOCK_BYTES`")]
+const fn locate(offset: u64) -> (u64, usize) {
+    let within = offset % BLOCK_BYTES as u64;
+    (offset - within, within as usize)
 }

@@ -33,6 +33,9 @@ const COVERED_LEN: usize = 8;
 /// The free space that the buffer gets when it has too little.
 const ROOM_BYTES: usize = 16 << 10;
 
+/// The room after a read has filled the buffer. Requests that are read together share one sync.
+const BUSY_ROOM_BYTES: usize = 64 << 10;
+
 /// The room for reading within a long message, whose parts do not keep the memory alive. So a
 /// snapshot needs few calls.
 const LONG_ROOM_BYTES: usize = 256 << 10;
@@ -231,12 +234,21 @@ impl Decoder {
     /// a reader that fills the spare capacity reads a frame with few calls.
     pub fn buffer(&mut self) -> &mut BytesMut {
         let rest = self.frame_len().saturating_sub(self.received.len());
-        if self.received.capacity() - self.received.len() < rest.max(ROOM_BYTES_MIN) {
-            self.received.reserve(rest.max(if self.is_within_message {
+        // An empty buffer begins anew, so that its end does not cut the next batch in two.
+        if self.received.is_empty() {
+            _ = self.received.try_reclaim(self.received.capacity() + 1);
+        }
+
+        let free = self.received.capacity() - self.received.len();
+        if free < rest.max(ROOM_BYTES_MIN) {
+            let room = if self.is_within_message {
                 LONG_ROOM_BYTES
+            } else if free == 0 && !self.received.is_empty() {
+                BUSY_ROOM_BYTES
             } else {
                 ROOM_BYTES
-            }));
+            };
+            self.received.reserve(rest.max(room));
         }
         &mut self.received
     }

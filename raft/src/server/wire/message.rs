@@ -676,13 +676,13 @@ fn entries_after(prev: LogId, mirrors: Vec<EntryMirror>) -> Result<Entries, Wire
     if mirrors.is_empty() {
         return Ok(Entries::default());
     }
-    let mut before = prev;
-    let follows = mirrors.into_iter().map(|mirror| {
+    let (mut before, mut entries) = (prev, Vec::with_capacity(mirrors.len()));
+    for mirror in mirrors {
         let entry = mirror.read_after(before)?;
         before = entry.id;
-        Ok(entry)
-    });
-    follows.collect()
+        entries.push(entry);
+    }
+    Ok(entries.into_iter().collect())
 }
 
 impl EntryMirror {
@@ -707,7 +707,7 @@ impl EntryMirror {
 
         let payload = match present("message.append.entries.payload", self.payload)? {
             PayloadMirror::Noop(Nothing {}) => Payload::Noop,
-            PayloadMirror::Command(bytes) => Payload::Command(super::own(bytes)),
+            PayloadMirror::Command(bytes) => Payload::Command(bytes),
             PayloadMirror::Configuration(mirror) => {
                 Payload::Configuration(Arc::new((*mirror).try_into()?))
             }

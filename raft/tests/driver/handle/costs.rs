@@ -1,19 +1,27 @@
 //! Ceilings on what a command and a query cost, in counts that need no clock. The benches of
 //! `ci/etcd` have the times.
 
+use std::future::poll_fn;
+use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::SeqCst;
 
+use densa_alloc::CountingAllocator;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use squall_raft::node::Node;
 use squall_raft::process::Input;
+use squall_raft::server::network::Standard;
 use squall_raft::server::tap::Tap;
 use squall_raft::types::LocalTime;
-use squall_raft::{Applying, Machine, StateMachine};
+use squall_raft::{Applying, ClusterClient, Machine, StateMachine};
 use tokio::task::JoinSet;
 
 use crate::handle::hosts::{LONG, Notes, hosts, three};
 use crate::kit::until;
+
+#[global_allocator]
+static ALLOCATOR: CountingAllocator = CountingAllocator::system();
 
 static PASSES: AtomicUsize = AtomicUsize::new(0);
 
@@ -43,10 +51,9 @@ impl Machine for Sink {
     fn apply(&mut self, _: Counted, _: &Applying) {}
 }
 
-/// The caller encodes it. The leader's gate and each member decode it, and measure it for unknown
-/// fields.
+/// The caller encodes it. The leader's gate and each member decode it. Only the gate measures it.
 #[tokio::test]
-async fn a_command_passes_through_cbor_nine_times_at_three_members() {
+async fn a_command_passes_through_cbor_six_times_at_three_members() {
     let (rafts, mut least) = (three::<Sink>(&hosts::<3>()).await, usize::MAX);
     // A command that meets an election is sent again, so the cheapest one counts.
     for _ in 0..10 {
@@ -57,7 +64,7 @@ async fn a_command_passes_through_cbor_nine_times_at_three_members() {
         }
         least = least.min(PASSES.load(SeqCst) - before);
     }
-    assert_eq!(least, 9);
+    assert_eq!(least, 6);
 }
 
 #[derive(Clone, Default)]
@@ -121,4 +128,77 @@ async fn the_calls_at_a_handle_reach_the_node_and_the_state_machine_together() {
     JoinSet::from_iter((0..60).map(each)).join_all().await;
     let inputs = counts.requests.load(SeqCst) - before;
     assert!((1..=20).contains(&inputs), "60 commands take {inputs} inputs");
+}
+
+#[derive(Default, Serialize, Deserialize)]
+struct Sum(u64);
+
+impl Machine for Sum {
+    type Command = u64;
+    type Answer = ();
+    const IS_QUICK: bool = true;
+
+    fn apply(&mut self, add: u64, _: &Applying) {
+        self.0 += add;
+    }
+}
+
+/// Returns the allocations and the wake-ups for 100 commands, at all members and the client.
+///
+/// The runtime must poll its main future after each task. This future is always ready, so its polls
+/// count those of the tasks. A wait for another thread shows as a flood of them.
+async fn costs(client: &ClusterClient<Standard>, writers: u64) -> [u64; 2] {
+    const COMMANDS: u64 = 10;
+    let write = |client: ClusterClient<Standard>| async move {
+        for _ in 0..COMMANDS {
+            client.apply::<Sum>(1).await.unwrap();
+        }
+    };
+    let tasks = JoinSet::from_iter((0..writers).map(|_| write(client.clone())));
+    let allocations = || densa_alloc::thread_stats().allocs + densa_alloc::thread_stats().reallocs;
+
+    let (before, mut wake_ups, mut ended) = (allocations(), 0, pin!(tasks.join_all()));
+    poll_fn(|context| {
+        wake_ups += 1;
+        context.waker().wake_by_ref();
+        ended.as_mut().poll(context)
+    })
+    .await;
+    [allocations() - before, wake_ups].map(|count| count * 100 / (writers * COMMANDS))
+}
+
+#[test]
+fn a_quick_command_takes_few_allocations_and_wake_ups() {
+    let mut runtime = tokio::runtime::Builder::new_current_thread();
+    runtime.event_interval(1).enable_all().build().unwrap().block_on(async {
+        let hosts = hosts::<3>();
+        let (rafts, remote) = (three::<Sum>(&hosts).await, hosts[0].client().await);
+
+        for (is_remote, writers, ceilings) in [
+            (false, 1, [2_750, 1_170]),
+            (false, 64, [560, 180]),
+            (true, 1, [3_250, 1_630]),
+            (true, 64, [930, 180]),
+        ] {
+            // Heartbeats, elections and upkeep add to some rounds, so the cheapest one counts.
+            let mut least = [u64::MAX; 2];
+            let holds =
+                |least: [u64; 2]| (0..2).all(|at| (100..=ceilings[at]).contains(&least[at]));
+            for _ in 0..200 {
+                let leader = rafts.iter().find(|it| it.status().is_leader()).unwrap_or(&rafts[0]);
+                let client = if is_remote { &remote } else { leader.client().unwrap() };
+                let found = costs(client, writers).await;
+                least = [0, 1].map(|at| least[at].min(found[at]));
+                if holds(least) {
+                    break;
+                }
+            }
+
+            assert!(
+                holds(least),
+                "100 commands of {writers} writers (remote: {is_remote}) take {least:?} \
+                 allocations and wake-ups, expected at most {ceilings:?}"
+            );
+        }
+    });
 }

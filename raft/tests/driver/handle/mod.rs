@@ -16,6 +16,7 @@ mod health;
 pub mod hosts;
 mod joining;
 mod mistakes;
+mod quick;
 mod routine;
 mod services;
 mod told;

@@ -12,16 +12,19 @@ use crate::kit::unused_path;
 fn op() -> impl Strategy<Value = DiskOp> {
     let file = || prop::sample::select(&["a", "a", "b", "../c"][..]).prop_map(FileName::from);
     let bytes = prop::collection::vec(0..2_u8, 0..6).prop_map(Bytes::from);
+    // The places lie around the borders of the blocks in memory.
+    let place =
+        || (0..3_u64, 0..20_u64).prop_map(|(block, at)| ((block << 15) + at).saturating_sub(8));
     prop_oneof![
         file().prop_map(|file| DiskOp::Create { file }),
-        (file(), 0..20_u64, bytes).prop_map(|(file, offset, bytes)| DiskOp::Write {
+        (file(), place(), bytes).prop_map(|(file, offset, bytes)| DiskOp::Write {
             file,
             offset,
             bytes
         }),
-        (file(), 0..30_u64).prop_map(|(file, len)| DiskOp::Allocate { file, len }),
-        (file(), 0..30_u64).prop_map(|(file, len)| DiskOp::Truncate { file, len }),
-        (file(), 0..20_u64, 0..40_u64).prop_map(|(file, offset, len)| DiskOp::Read {
+        (file(), place()).prop_map(|(file, len)| DiskOp::Allocate { file, len }),
+        (file(), place()).prop_map(|(file, len)| DiskOp::Truncate { file, len }),
+        (file(), place(), place()).prop_map(|(file, offset, len)| DiskOp::Read {
             file,
             offset,
             len

@@ -4,11 +4,12 @@
 use bytes::Bytes;
 use squall_raft::applier::erased::AnyMachine;
 use squall_raft::applier::snapshot::{Part, RestoreError};
-use squall_raft::{Applying, StateMachine};
+use squall_raft::{Applying, LogIndex, StateMachine};
 
 use super::Report;
 use super::reports::Effected;
 use crate::host::Sim;
+use crate::scenario::Defect;
 use crate::store;
 
 #[derive(Clone)]
@@ -74,6 +75,15 @@ impl StateMachine for Spy {
         Self { inner: self.inner.fresh(), env: self.env.clone() }
     }
 
+    fn is_quick(&self) -> bool {
+        self.inner.is_quick() && self.env.allows_quick_commands()
+    }
+
+    /// Only work in the background can hang.
+    fn has_slow_work(&self, until: LogIndex) -> bool {
+        self.inner.has_slow_work(until) || self.env.has(Defect::Hangs)
+    }
+
     fn wrapped(&self) -> Option<&AnyMachine> {
         Some(&self.inner)
     }
@@ -82,7 +92,7 @@ impl StateMachine for Spy {
         failure() -> Option<&str>;
         query(query: &[u8]) -> Bytes;
         digest() -> u64;
-        is_quick() -> bool;
+
         save(from: Option<&[u8]>) -> Option<Part>;
         persisted() -> Option<Bytes>;
         has_light_snapshots() -> bool;

@@ -74,6 +74,12 @@ impl Sim {
         self.with(|view| view.apply_time_ns = range_ns)
     }
 
+    /// Returns whether this start may apply commands in the step that commits them. Half of the
+    /// starts do, unless commands take time.
+    pub(crate) fn allows_quick_commands(&self) -> bool {
+        self.0.apply_time_ns.1 == 0 && self.0.host.boot.entropy.count_ones().is_multiple_of(2)
+    }
+
     /// The environment for one start of a member, whose end releases the folder.
     ///
     /// # Errors

@@ -217,6 +217,7 @@ impl<const VERSION: u32> Machine for Store<VERSION> {
     type Command = Command;
     type Answer = Answer;
     const VERSION: u32 = VERSION;
+    const IS_QUICK: bool = true;
 
     fn apply(&mut self, command: Command, at: &Applying) -> Answer {
         self.0.apply(command, at.index.0, at.version.min(VERSION))

@@ -21,15 +21,14 @@ pub mod stored;
 mod tests;
 mod walk;
 
-use serde::Serialize;
-use serde::de::DeserializeOwned;
-use serde::de::value::Error;
-
 use cbor::{SECOND, Writer};
 use hash::Hasher;
 // cargo-gamma hangs at the import of a function that has the name of its module, so `read` and
 // `walk` keep their paths.
 use read::Limits;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde::de::value::Error;
 use walk::{Doubt, Style};
 
 /// The formats of a value, the oldest first.
@@ -98,7 +97,12 @@ pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
 ///
 /// An old client can send such a command, and an old member would halt at it.
 pub(super) fn decode_strictly<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
-    read::read(bytes, Limits::Oldest, |value| value)
+    decode_command(bytes).map(|(value, _)| value)
+}
+
+/// Like [`decode_strictly`]. Also returns whether the type may have skipped a field.
+pub(super) fn decode_command<T: DeserializeOwned>(bytes: &[u8]) -> Result<(T, bool), String> {
+    read::read_noting_skips(bytes, Limits::Oldest, |value, skips| (value, skips.is_possible))
 }
 
 /// A hash of a value that ignores the order of maps and sequences. It is the same on all platforms

@@ -37,12 +37,20 @@ pub(super) fn read<T: DeserializeOwned, R>(
     read_noting_skips(bytes, limits, |value, _| then(value))
 }
 
-/// Like [`read`], and also passes the first field that a struct has skipped. Serde hides those of
-/// tagged and flattened types.
+/// The reader's knowledge of fields that a type has skipped.
+#[derive(Clone, Copy)]
+pub(super) struct Skips<'de> {
+    /// The first one that a struct has skipped. Serde hides those of tagged and flattened types.
+    pub first: Option<&'de [u8]>,
+    /// False if the type has asked for each item by its kind. Then it knew all fields.
+    pub is_possible: bool,
+}
+
+/// Like [`read`], and also passes what was skipped.
 pub(super) fn read_noting_skips<T: DeserializeOwned, R>(
     bytes: &[u8],
     limits: Limits,
-    then: impl Fn(T, Option<&[u8]>) -> R,
+    then: impl Fn(T, Skips<'_>) -> R,
 ) -> Result<R, String> {
     let second = Format::of(bytes) == Format::Second;
     let (input, limited) =
@@ -60,7 +68,7 @@ pub(super) fn read_noting_skips<T: DeserializeOwned, R>(
         };
         let value = T::deserialize(&mut reader)?;
         if reader.input.0.is_empty() || is_stored {
-            Ok(then(value, reader.skipped))
+            Ok(then(value, reader.skips))
         } else {
             Err(malformed())
         }
@@ -85,7 +93,7 @@ struct Reader<'de> {
     hints_left: usize,
     /// The name that was read last.
     name: Option<&'de [u8]>,
-    skipped: Option<&'de [u8]>,
+    skips: Skips<'de>,
 }
 
 impl<'de> Reader<'de> {
@@ -100,7 +108,7 @@ impl<'de> Reader<'de> {
             guesses: &[],
             hints_left: 0,
             name: None,
-            skipped: None,
+            skips: Skips { first: None, is_possible: false },
         }
     }
 
@@ -170,6 +178,46 @@ impl<'de> Reader<'de> {
         value
     }
 
+    /// Shows a visitor the next item, whatever it is.
+    fn any<V: Visitor<'de>>(&mut self, visitor: V) -> Result<V::Value, Error> {
+        if let Some((text, rest)) = self.guesses.iter().find_map(|guess| guess(self.input.0)) {
+            self.input = Input(rest);
+            return visitor.visit_string(text);
+        }
+
+        let mut ahead = self.input;
+        match ahead.head()? {
+            Head::Positive(_) => self.deserialize_u64(visitor),
+            Head::Negative(bits) if i64::try_from(bits).is_ok() => self.deserialize_i64(visitor),
+            Head::Negative(_) => self.deserialize_i128(visitor),
+            Head::Bytes(Some(len)) if self.second || len <= OLDEST_LENT_BYTES_MAX => {
+                self.deserialize_bytes(visitor)
+            }
+            Head::Bytes(_) => self.deserialize_byte_buf(visitor),
+            Head::Text(Some(len)) if self.second || len <= OLDEST_LENT_BYTES_MAX => {
+                self.deserialize_str(visitor)
+            }
+            Head::Text(_) => self.deserialize_string(visitor),
+            Head::Array(len) => {
+                self.input = ahead;
+                self.array(len, visitor)
+            }
+            Head::Map(_) => self.deserialize_map(visitor),
+            Head::Tag(tag) => match (tag, ahead.peek()?) {
+                (cbor::BIG_POSITIVE, Head::Bytes(Some(..=16))) => self.deserialize_u128(visitor),
+                (cbor::BIG_NEGATIVE, Head::Bytes(Some(..=16))) => self.deserialize_i128(visitor),
+                _ => self.deserialize_enum(cbor::TAG_ENUM, &[], visitor),
+            },
+            Head::Single(_) | Head::Float(_) => self.deserialize_f64(visitor),
+            Head::Simple(cbor::FALSE | cbor::TRUE) => self.deserialize_bool(visitor),
+            Head::Simple(cbor::UNDEFINED) if self.second => self.deserialize_unit(visitor),
+            Head::Simple(cbor::NULL) if !self.guesses.is_empty() => self.deserialize_unit(visitor),
+            Head::Simple(cbor::SOME) if self.second => self.deserialize_option(visitor),
+            Head::Simple(cbor::NULL | cbor::UNDEFINED) => self.deserialize_option(visitor),
+            Head::Simple(_) => Err(malformed()),
+        }
+    }
+
     /// Reads up to the name of a variant.
     fn form(&mut self, name: &str) -> Result<Form, Error> {
         loop {
@@ -236,7 +284,7 @@ impl<'de> Deserializer<'de> for &mut Reader<'de> {
     forward!(deserialize_map: deserialize_struct(&str, &[&str]));
 
     fn deserialize_ignored_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        self.skipped = self.skipped.or(self.name);
+        self.skips.first = self.skips.first.or(self.name);
         self.deserialize_any(visitor)
     }
 
@@ -245,42 +293,8 @@ impl<'de> Deserializer<'de> for &mut Reader<'de> {
     }
 
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        if let Some((text, rest)) = self.guesses.iter().find_map(|guess| guess(self.input.0)) {
-            self.input = Input(rest);
-            return visitor.visit_string(text);
-        }
-
-        let mut ahead = self.input;
-        match ahead.head()? {
-            Head::Positive(_) => self.deserialize_u64(visitor),
-            Head::Negative(bits) if i64::try_from(bits).is_ok() => self.deserialize_i64(visitor),
-            Head::Negative(_) => self.deserialize_i128(visitor),
-            Head::Bytes(Some(len)) if self.second || len <= OLDEST_LENT_BYTES_MAX => {
-                self.deserialize_bytes(visitor)
-            }
-            Head::Bytes(_) => self.deserialize_byte_buf(visitor),
-            Head::Text(Some(len)) if self.second || len <= OLDEST_LENT_BYTES_MAX => {
-                self.deserialize_str(visitor)
-            }
-            Head::Text(_) => self.deserialize_string(visitor),
-            Head::Array(len) => {
-                self.input = ahead;
-                self.array(len, visitor)
-            }
-            Head::Map(_) => self.deserialize_map(visitor),
-            Head::Tag(tag) => match (tag, ahead.peek()?) {
-                (cbor::BIG_POSITIVE, Head::Bytes(Some(..=16))) => self.deserialize_u128(visitor),
-                (cbor::BIG_NEGATIVE, Head::Bytes(Some(..=16))) => self.deserialize_i128(visitor),
-                _ => self.deserialize_enum(cbor::TAG_ENUM, &[], visitor),
-            },
-            Head::Single(_) | Head::Float(_) => self.deserialize_f64(visitor),
-            Head::Simple(cbor::FALSE | cbor::TRUE) => self.deserialize_bool(visitor),
-            Head::Simple(cbor::UNDEFINED) if self.second => self.deserialize_unit(visitor),
-            Head::Simple(cbor::NULL) if !self.guesses.is_empty() => self.deserialize_unit(visitor),
-            Head::Simple(cbor::SOME) if self.second => self.deserialize_option(visitor),
-            Head::Simple(cbor::NULL | cbor::UNDEFINED) => self.deserialize_option(visitor),
-            Head::Simple(_) => Err(malformed()),
-        }
+        self.skips.is_possible = true;
+        self.any(visitor)
     }
 
     fn deserialize_bool<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
@@ -562,12 +576,12 @@ impl<'de> de::VariantAccess<'de> for Variant<'_, 'de> {
     fn tuple_variant<V: Visitor<'de>>(self, _: usize, visitor: V) -> Result<V::Value, Error> {
         match self.form {
             Form::Tag(tag) => visitor.visit_seq(Tagged(tag, Some(self.reader))),
-            _ => self.content()?.deserialize_any(visitor),
+            _ => self.content()?.any(visitor),
         }
     }
 
     fn struct_variant<V: Visitor<'de>>(self, _: &[&str], visitor: V) -> Result<V::Value, Error> {
-        self.content()?.deserialize_any(visitor)
+        self.content()?.any(visitor)
     }
 }
 

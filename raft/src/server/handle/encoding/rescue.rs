@@ -10,7 +10,7 @@ use core::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV4, SocketAddr
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::read::{Guess, Limits, read, read_first, read_noting_skips};
+use super::read::{Guess, Limits, Skips, read, read_first, read_noting_skips};
 use super::{Format, encode_as};
 
 /// A variant `V4` or `V6` is nearly always an address. A bare list of small numbers may be
@@ -41,7 +41,7 @@ pub(in super::super) fn decode_state<T: Serialize + DeserializeOwned>(
     let rescue = |guesses| {
         read(bytes, Limits::Guessing(guesses), |state| Some(state).filter(is_same)).ok().flatten()
     };
-    let decoded = read_noting_skips(bytes, Limits::Own, |state, field| {
+    let decoded = read_noting_skips(bytes, Limits::Own, |state, Skips { first: field, .. }| {
         if let Some(field) = field {
             skipped(field);
         }

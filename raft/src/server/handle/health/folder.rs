@@ -44,7 +44,7 @@ pub(in crate::server::handle) async fn watch<E: Env>(inner: &Inner<E>, scrub_rat
     let watch = Watch { inner, scrub_rate, findings: Mutex::default() };
     tokio::select! {
         biased;
-        _ = inner.hub.until(|_| None::<()>) => {}
+        () = inner.hub.closed() => {}
         () = watch.probe_all() => {}
         () = watch.scrub_all(), if scrub_rate > 0 => {}
     }

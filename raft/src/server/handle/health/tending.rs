@@ -26,7 +26,7 @@ const PROOF_NS: u64 = 10 * SECOND_NS;
 pub(in crate::server::handle) async fn tend<E: Env>(raft: Untyped<E>) {
     tokio::select! {
         biased;
-        _ = raft.inner.hub.until(|_| None::<()>) => {}
+        () = raft.inner.hub.closed() => {}
         () = until_it_returns(&raft) => {}
     }
 }

@@ -77,7 +77,7 @@ pub(super) async fn begin<E: Env>(inner: Arc<Inner<E>>) {
     env.spawn(async move {
         tokio::select! {
             biased;
-            _ = survey.inner.hub.until(|_| None::<()>) => {}
+            () = survey.inner.hub.closed() => {}
             () = survey.agree_on_level() => {}
             () = survey.store_level(stored) => {}
             () = survey.compare_states() => {}
@@ -188,9 +188,12 @@ impl<E: Env> Survey<E> {
             lock(&board.facts).compare_at = own.gossip.compare_at;
 
             let at = leader(&own, &heard).and_then(|leader| leader.gossip.compare_at);
-            at.filter(|at| ordered.replace(*at) != Some(*at))
-                .into_iter()
-                .for_each(|at| board.order_sample(at));
+            if let Some(at) = at.filter(|at| ordered.replace(*at) != Some(*at))
+                && let Ok(node) = inner.running()
+            {
+                // A step with quick commands relies on no sample being due among them.
+                node.between_steps(&|| board.order_sample(at));
+            }
             findings.compare(&own, &heard);
             self.publish(&findings);
             if let Some(at) = board.sample_due().filter(|at| *at <= own.applied_index) {

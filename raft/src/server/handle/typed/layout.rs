@@ -10,6 +10,8 @@
 //! Numbers are little-endian. Commands and snapshots stay on disks, so this layout never changes.
 //! Not here: the bytes of a value (`handle/encoding`).
 
+use std::any::TypeId;
+
 use bytes::Bytes;
 
 use super::type_name::{former_name_of, name_of};
@@ -17,13 +19,25 @@ use crate::checksum::crc32c;
 use crate::server::handle::Machine;
 use crate::server::handle::encoding::skipped::skipped_field;
 use crate::server::handle::encoding::{
-    Format, decode, decode_strictly, encode, encode_as, encoded_len,
+    Format, decode, decode_command, encode, encode_as, encoded_len,
 };
 use crate::server::handle::survey::Level;
 
+/// Most commands fit in this many bytes, so their buffer need not grow. It lives only as long as
+/// the call.
+const COMMAND_CAPACITY: usize = 512;
+
+/// The same for an answer, which its session keeps for longer.
+const ANSWER_CAPACITY: usize = 24;
+
+/// The answer `()`. Its null would otherwise be decoded on trial for each command.
+const UNIT_ANSWER: &[u8] = &[0, 0xf6];
+
 /// The beginning of a command or a snapshot.
 pub fn stamp(name: &str, version: u32) -> Vec<u8> {
-    [tag_of(name), version.to_le_bytes()].concat()
+    let mut bytes = Vec::with_capacity(COMMAND_CAPACITY);
+    bytes.extend_from_slice([tag_of(name), version.to_le_bytes()].as_flattened());
+    bytes
 }
 
 /// The bytes that stand for the name of a state machine.
@@ -71,8 +85,16 @@ pub(super) struct Decoded<M: Machine> {
     pub command: M::Command,
     /// The level that its readers need.
     pub level: Level,
-    /// True if it has this member's version, and this member would write it in fewer bytes.
-    shrinks: bool,
+    /// The length of its value.
+    len: usize,
+}
+
+impl<M: Machine> Decoded<M> {
+    /// Returns whether it has this member's version, and this member would write it in fewer bytes.
+    fn shrinks(&self) -> bool {
+        self.level.version == M::VERSION
+            && encoded_len(self.level.format, &self.command).is_ok_and(|again| again < self.len)
+    }
 }
 
 pub(super) fn read_command<M: Machine>(bytes: &[u8]) -> Result<Decoded<M>, String> {
@@ -84,18 +106,20 @@ pub(super) fn read_command<M: Machine>(bytes: &[u8]) -> Result<Decoded<M>, Strin
             name_of::<M>()
         )
     };
-    let (command, format) =
-        (decode_strictly(value).map_err(|why| unreadable(&why))?, Format::of(value));
+    let (command, may_have_skipped) = decode_command(value).map_err(|why| unreadable(&why))?;
+    let level = Level { version, format: Format::of(value) };
+    let decoded = Decoded { command, level, len: value.len() };
 
     // Serde skips fields that it does not know, so members with different fields and one version
     // would part in silence. A shorter encoding is only a suspicion: an alias or a local time has
     // one, too.
-    let shrinks = version == M::VERSION
-        && encoded_len(format, &command).is_ok_and(|again| again < value.len());
-    if shrinks && let Some(field) = skipped_field(value, &command) {
+    if may_have_skipped
+        && decoded.shrinks()
+        && let Some(field) = skipped_field(value, &decoded.command)
+    {
         return Err(unreadable(&unknown_field(&field)));
     }
-    Ok(Decoded { command, level: Level { version, format }, shrinks })
+    Ok(decoded)
 }
 
 fn unknown_field(name: &str) -> String {
@@ -114,12 +138,17 @@ pub(super) fn admit_command<M: Machine>(bytes: &[u8]) -> Result<Level, String> {
                            expected the same length; a filled field with `skip_deserializing` does \
                            that";
     read_command::<M>(bytes).and_then(|decoded| {
-        if decoded.shrinks { Err(SHRINKS.to_owned()) } else { Ok(decoded.level) }
+        if decoded.shrinks() { Err(SHRINKS.to_owned()) } else { Ok(decoded.level) }
     })
 }
 
 pub(super) fn answer<M: Machine>(value: &M::Answer) -> Bytes {
-    encode(value, vec![0])
+    if TypeId::of::<M::Answer>() == TypeId::of::<()>() {
+        return Bytes::from_static(UNIT_ANSWER);
+    }
+    let mut prefix = Vec::with_capacity(ANSWER_CAPACITY);
+    prefix.push(0);
+    encode(value, prefix)
         .map_or_else(|why| no_answer(&format!("its answer cannot be encoded: {why}")), Bytes::from)
 }
 
@@ -146,5 +175,16 @@ pub(super) fn to_first_format<M: Machine>(answer: &mut Bytes) {
         let first =
             read_answer::<M>(answer).and_then(|value| encode_as(Format::First, &value, vec![0]));
         *answer = first.map_or_else(|why| no_answer(&why), Bytes::from);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Members of other releases compare digests of answers.
+    #[test]
+    fn the_constant_for_a_unit_is_its_encoding() {
+        assert_eq!(encode(&(), vec![0]).as_deref(), Ok(UNIT_ANSWER));
     }
 }

@@ -13,6 +13,8 @@ mod pieces;
 pub(super) mod type_name;
 
 use std::cell::{Cell, OnceCell};
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::{Acquire, Release};
 use std::sync::{Arc, Mutex, Once, OnceLock};
 
 use bytes::Bytes;
@@ -132,10 +134,16 @@ struct Shared<M> {
     warning: Once,
     /// States that were replaced under the node's lock. A large one takes long to drop.
     replaced: Mutex<Vec<M>>,
+    /// Spares each command that lock. It is set after a state was added.
+    has_replaced: AtomicBool,
 }
 
 impl<M> Shared<M> {
     fn drop_replaced(&self) {
+        if !self.has_replaced.load(Acquire) {
+            return;
+        }
+        self.has_replaced.store(false, Release);
         let replaced = std::mem::take(&mut *lock(&self.replaced));
         if std::mem::needs_drop::<M>() && !replaced.is_empty() {
             on_drop_stack(|| drop(replaced));
@@ -151,7 +159,10 @@ impl<M> Drop for Shared<M> {
 
 impl<M> Drop for Typed<M> {
     fn drop(&mut self) {
-        lock(&self.shared.replaced).extend(self.state.take());
+        if let Some(state) = self.state.take() {
+            lock(&self.shared.replaced).push(state);
+            self.shared.has_replaced.store(true, Release);
+        }
     }
 }
 
@@ -180,6 +191,7 @@ impl<M: Machine> Default for Typed<M> {
             failure: OnceLock::new(),
             warning: Once::new(),
             replaced: Mutex::default(),
+            has_replaced: false.into(),
         }))
     }
 }
@@ -339,6 +351,18 @@ impl<M: Machine> StateMachine for Typed<M> {
                 |value| answer::<M>(&value),
             ),
         }
+    }
+
+    fn is_quick(&self) -> bool {
+        M::IS_QUICK
+    }
+
+    /// Decoding a state, dropping one and taking a fingerprint all grow with the state.
+    fn has_slow_work(&self, until: LogIndex) -> bool {
+        let is_sampled = |due| due < until && self.unchanged_since.get() <= Some(due);
+        self.state.get().is_none()
+            || self.shared.board.sample_due().is_some_and(is_sampled)
+            || self.shared.has_replaced.load(Acquire)
     }
 
     fn after_restore(&self, epoch: &Epoch) -> Option<Bytes> {

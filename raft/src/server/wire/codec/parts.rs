@@ -4,12 +4,11 @@
 
 use bytes::{BufMut, Bytes, BytesMut};
 
+use super::{Limits, PART_HEADER_LEN, TooLong};
 use crate::message::Message;
 use crate::node::request::{Reply, Request};
 use crate::server::wire::frame::{self, Kind};
 use crate::server::wire::{MessageMirror, ReplyMirror, RequestMirror};
-
-use super::{Limits, PART_HEADER_LEN, TooLong};
 
 /// An encoded message that is sent frame by frame, so that a writer can send control messages in
 /// between.
@@ -65,8 +64,8 @@ impl Parts {
 
     fn of(kind: Kind, mirror: &impl prost::Message, limits: &Limits) -> Result<Self, TooLong> {
         let len = checked_len(mirror, limits)?;
-        let mut encoded = BytesMut::with_capacity(len);
-        mirror.encode_raw(&mut encoded);
+        let mut encoded = BytesMut::zeroed(len);
+        mirror.encode_raw(&mut &mut encoded[..]);
         let fits = len <= limits.part_bytes as usize;
         // At least one byte per part, so that absurd limits make sending slow and not endless.
         let piece_bytes = (limits.part_bytes as usize).saturating_sub(PART_HEADER_LEN).max(1);

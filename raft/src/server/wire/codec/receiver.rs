@@ -17,6 +17,9 @@ use crate::server::wire::{self, Abilities, Hello, ReplyMirror, RequestMirror};
 /// 256 KiB alive. A longer payload is a large share of its buffer.
 const SHORT_BYTES_MAX: usize = 128 << 10;
 
+/// A message of this length is copied as a whole, so that its entries share one allocation.
+const SHARED_BYTES_MIN: usize = 512;
+
 /// An item that the other side has sent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -135,7 +138,11 @@ impl Receiver {
     fn take(&mut self) -> Result<Option<Incoming>, CodecError> {
         loop {
             if let Some(incoming) = self.frames.read_short(SHORT_BYTES_MAX, |kind, payload| {
-                decode(kind, payload, &mut self.abilities)
+                if kind == Kind::Message && payload.len() >= SHARED_BYTES_MIN {
+                    decode(kind, Bytes::copy_from_slice(payload), &mut self.abilities)
+                } else {
+                    decode(kind, payload, &mut self.abilities)
+                }
             })? {
                 return incoming.map(Some);
             }
