@@ -19,7 +19,8 @@ mod speed;
 mod squall;
 mod steady;
 
-use std::process::Child;
+use std::path::Path;
+use std::process::{Child, Command};
 
 use squall_raft::Raft;
 use squall_services::commit_log::CommitLog;
@@ -44,6 +45,17 @@ fn free_addresses(count: usize) -> Result<Vec<String>> {
     listeners.iter().map(|listener| Ok(listener.local_addr()?.to_string())).collect()
 }
 
+/// Starts this program three times as a member of this kind, and returns their addresses, too.
+fn start_members(place: &Path, kind: &str) -> Result<(Processes, Vec<String>)> {
+    let (addresses, mut processes) = (free_addresses(3)?, Processes(Vec::new()));
+    for (at, address) in addresses.iter().enumerate() {
+        let mut command = Command::new(std::env::current_exe()?);
+        command.arg(kind).arg(place.join(at.to_string())).args([address, &addresses.join(",")]);
+        processes.0.push(command.spawn()?);
+    }
+    Ok((processes, addresses))
+}
+
 #[tokio::main]
 async fn main() -> Result<()> {
     // The temporary folder may be in memory, where a sync costs nothing.
@@ -54,6 +66,14 @@ async fn main() -> Result<()> {
         ["map", folder, address, list] => {
             return squall::serve(Raft::<squall::Map>::builder(folder), folder, address, list)
                 .await;
+        }
+        ["quick-map", folder, address, list] => {
+            let builder = Raft::<squall::QuickMap>::builder(folder);
+            return squall::serve(builder, folder, address, list).await;
+        }
+        #[cfg(feature = "openraft")]
+        ["openraft-member", folder, address, list] => {
+            return openraft::serve(folder, address, list).await;
         }
         ["objects", folder, address, list] => {
             return squall::serve(Raft::<Objects>::builder(folder), folder, address, list).await;
@@ -69,6 +89,8 @@ async fn main() -> Result<()> {
         ["steady"] => steady::measure(&place).await,
         #[cfg(feature = "openraft")]
         ["in-memory"] => return speed::in_memory().await,
+        #[cfg(feature = "openraft")]
+        ["openraft"] => speed::beside_openraft(&place).await,
         ["snapshot"] => snapshot::measure(&place).await,
         ["store"] => speed::of_the_store(&place).await,
         ["store-idle"] => idle::measure(&place).await,
@@ -80,7 +102,8 @@ async fn main() -> Result<()> {
             let names = "`steady`, `snapshot`, `store`, `store-idle`, `store-size`, `log`, \
                          `log-size` or `log-space`";
             return Err(format!(
-                "expected no argument, {names}; or `in-memory`, with the feature `openraft`"
+                "expected no argument, {names}; or `openraft` or `in-memory`, with the feature \
+                 `openraft`"
             )
             .into());
         }

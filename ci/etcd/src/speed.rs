@@ -10,6 +10,8 @@ use tokio::task::JoinSet;
 
 use crate::cpu::{LAYERS, layers_ns};
 use crate::messages::{Done, Put, Range, RangeResponse, WatchCreate, WatchResponse};
+#[cfg(feature = "openraft")]
+use crate::openraft::{self, Command};
 use crate::{Processes, Result, etcd, floor, squall};
 
 pub const VALUE: &str = match str::from_utf8(&[b'x'; 256]) {
@@ -35,7 +37,11 @@ pub enum Client {
     #[cfg(feature = "openraft")]
     Handle(squall_raft::Raft<squall::Map>),
     #[cfg(feature = "openraft")]
-    Openraft(crate::openraft::Raft),
+    QuickHandle(squall_raft::Raft<squall::QuickMap>),
+    #[cfg(feature = "openraft")]
+    Openraft(openraft::Raft),
+    #[cfg(feature = "openraft")]
+    RemoteOpenraft(openraft::Client),
 }
 
 /// A name, the processes of the members, and their client.
@@ -64,8 +70,14 @@ impl Client {
             #[cfg(feature = "openraft")]
             Self::Handle(raft) => Ok(raft.apply((key, VALUE.to_owned())).await.map(drop)?),
             #[cfg(feature = "openraft")]
+            Self::QuickHandle(raft) => Ok(raft.apply((key, VALUE.to_owned())).await.map(drop)?),
+            #[cfg(feature = "openraft")]
             Self::Openraft(raft) => {
-                Ok(raft.client_write((key, VALUE.to_owned())).await.map(drop)?)
+                Ok(raft.client_write(Command::encode(&(key, VALUE.to_owned()))?).await.map(drop)?)
+            }
+            #[cfg(feature = "openraft")]
+            Self::RemoteOpenraft(client) => {
+                client.write(Command::encode(&(key, VALUE.to_owned()))?).await
             }
         }
     }
@@ -225,9 +237,29 @@ async fn etcd(place: &Path) -> Result<System> {
 }
 
 pub async fn of_the_handle(place: &Path) -> Result<()> {
-    let mut systems = vec![etcd(place).await?];
-    for (name, folder) in [("Squall", "plain"), ("Squall with TLS", "tls")] {
-        let (members, client) = squall::start(&place.join(folder), "map", folder == "tls").await?;
+    compare_synced(place, etcd(place).await?, &HANDLES).await
+}
+
+#[cfg(feature = "openraft")]
+pub async fn beside_openraft(place: &Path) -> Result<()> {
+    let (members, client) = openraft::start(&place.join("openraft")).await?;
+    let peer = System("openraft", members, Client::RemoteOpenraft(client));
+    compare_synced(place, peer, &HANDLES[..2]).await
+}
+
+/// The name of a row, its kind of member, and whether it has TLS.
+type Handle = (&'static str, &'static str, bool);
+
+const HANDLES: [Handle; 3] = [
+    ("Squall, quick", "quick-map", false),
+    ("Squall, default", "map", false),
+    ("Squall, quick with TLS", "quick-map", true),
+];
+
+async fn compare_synced(place: &Path, peer: System, handles: &[Handle]) -> Result<()> {
+    let mut systems = vec![peer];
+    for &(name, kind, has_tls) in handles {
+        let (members, client) = squall::start(&place.join(name), kind, has_tls).await?;
         systems.push(System(name, members, Client::Map(client)));
     }
     floor::print(place)?;
@@ -251,12 +283,18 @@ pub async fn of_the_store(place: &Path) -> Result<()> {
 /// All members run in this process, so their CPU time counts as the client's.
 #[cfg(feature = "openraft")]
 pub async fn in_memory() -> Result<()> {
-    let (theirs, (_network, ours)) =
-        (crate::openraft::start().await?, squall_raft::Raft::cluster_in_memory(3).await?);
-    let leader = ours.iter().find(|member| member.status().is_leader()).ok_or("found no leader")?;
+    use squall_raft::{Machine, Raft};
+
+    fn leader<M: Machine>(members: &[Raft<M>]) -> Result<Raft<M>> {
+        Ok(members.iter().find(|it| it.status().is_leader()).ok_or("found no leader")?.clone())
+    }
+
+    let (_, quick) = Raft::cluster_in_memory(3).await?;
+    let (_, default) = Raft::cluster_in_memory(3).await?;
     let systems = [
-        ("openraft", Client::Openraft(theirs[0].clone())),
-        ("Squall", Client::Handle(leader.clone())),
+        ("openraft", Client::Openraft(openraft::start_in_memory().await?)),
+        ("Squall, quick", Client::QuickHandle(leader(&quick)?)),
+        ("Squall, default", Client::Handle(leader(&default)?)),
     ];
     let systems = systems.map(|(name, client)| System(name, Processes(Vec::new()), client));
     compare(&systems, &[1, 256, 4_096].map(|writers| (Work::Puts, writers))).await

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
-use std::process::Command;
+
 use std::time::Duration;
 
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair, SanType};
@@ -13,16 +13,20 @@ use squall_raft::server::handle::{Builder, Replicated};
 use squall_raft::server::network::{Standard, Tcp, Tls};
 use squall_raft::{Applying, ClusterClient, Machine, Native};
 
-use crate::{Processes, Result, free_addresses};
+use crate::{Processes, Result, start_members};
 
 pub type Client = ClusterClient<Standard>;
 
 #[derive(Default, Serialize, Deserialize)]
-pub struct Map(BTreeMap<u64, String>);
+pub struct Map<const IS_QUICK: bool = false>(BTreeMap<u64, String>);
 
-impl Machine for Map {
+/// It has the same name and commands, so one client serves both.
+pub type QuickMap = Map<true>;
+
+impl<const IS_QUICK: bool> Machine for Map<IS_QUICK> {
     type Command = (u64, String);
     type Answer = ();
+    const IS_QUICK: bool = IS_QUICK;
 
     fn apply(&mut self, (key, value): (u64, String), _: &Applying) {
         self.0.insert(key, value);
@@ -54,7 +58,7 @@ pub async fn serve<M: Replicated>(
     Err(builder.start().await?.ended().await.into())
 }
 
-/// `machine` is `map` or `objects`.
+/// `machine` is `map`, `quick-map`, `objects` or `commit-log`.
 pub async fn start(place: &Path, machine: &str, has_tls: bool) -> Result<(Processes, Client)> {
     fs::create_dir_all(place)?;
     if has_tls {
@@ -68,18 +72,7 @@ pub async fn start(place: &Path, machine: &str, has_tls: bool) -> Result<(Proces
         fs::write(place.join("member.key"), key.serialize_pem())?;
     }
 
-    let (addresses, mut processes) = (free_addresses(3)?, Processes(Vec::new()));
-    for (at, address) in addresses.iter().enumerate() {
-        let mut command = Command::new(std::env::current_exe()?);
-        processes.0.push(
-            command
-                .arg(machine)
-                .arg(place.join(at.to_string()))
-                .args([address, &addresses.join(",")])
-                .spawn()?,
-        );
-    }
-
+    let (processes, addresses) = start_members(place, machine)?;
     let native = Native::without_disk;
     let env = tls(place)?.map_or_else(
         || Standard::new(native(), Tcp::default()),
