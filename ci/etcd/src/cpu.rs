@@ -7,7 +7,7 @@ use crate::{Processes, Result};
 /// The unit of a whole process's time.
 const TICK_NS: u128 = 10_000_000;
 
-/// The names of the statistics of [`layers_ns`]. Only Squall's members have the last three.
+/// The names of the statistics of [`layers_ns`]. Only Squall's members have the last two.
 pub const LAYERS: [&str; 5] =
     ["client", "members", "their network and consensus", "their disks", "their state machines"];
 
@@ -27,7 +27,7 @@ pub fn layers_ns(members: &Processes) -> Result<[u128; 5]> {
         all,
         runtime,
         disk,
-        if runtime > 0 { all.saturating_sub(runtime + disk) } else { 0 },
+        if disk > 0 { all.saturating_sub(runtime + disk) } else { 0 },
     ])
 }
 

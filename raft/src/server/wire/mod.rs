@@ -35,19 +35,17 @@ mod status;
 mod scan;
 
 use bytes::{Buf, Bytes};
-use prost::Message as _;
-use thiserror::Error;
-
+pub(super) use client::{ReplyMirror, RequestMirror};
 pub use hello::Hello;
+pub(super) use hello::{Abilities, HelloMirror, Introduction, decode_hello};
 pub use message::{
     ENTRIES_MAX, ENTRY_BYTES, ENVELOPE_BYTES, KINDS, KINDS_AT_FIRST, KINDS_WITH_CHANGES,
     KINDS_WITH_DETAILS, KINDS_WITH_GREETINGS, KINDS_WITH_WITNESSES, MEMBERS_MAX,
 };
-pub use single::DecodeError;
-
-pub(super) use client::{ReplyMirror, RequestMirror};
-pub(super) use hello::{Abilities, HelloMirror, Introduction, decode_hello};
 pub(super) use message::{MessageMirror, decode_message, kind_of};
+use prost::Message as _;
+pub use single::DecodeError;
+use thiserror::Error;
 
 /// A payload does not match the kind of its frame. The bytes arrived as they were sent. So the
 /// sender has an error, or its release is incompatible with ours.
@@ -134,7 +132,7 @@ fn invalid(field: &'static str, found: u64, expected: impl Into<String>) -> Wire
 const COPIED_BYTES_MAX: usize = 1_024;
 
 /// Returns a payload that may be kept for long. A short one is copied, unless it has its own memory
-/// already. Otherwise an entry of the log would keep the whole receive buffer alive.
+/// already. Otherwise one command would keep the whole receive buffer alive.
 fn own(payload: Bytes) -> Bytes {
     if payload.len() < COPIED_BYTES_MAX && !payload.is_unique() {
         Bytes::copy_from_slice(&payload)

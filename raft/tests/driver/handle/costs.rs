@@ -174,6 +174,7 @@ fn a_quick_command_takes_few_allocations_and_wake_ups() {
         let hosts = hosts::<3>();
         let (rafts, remote) = (three::<Sum>(&hosts).await, hosts[0].client().await);
 
+        let mut excesses = Vec::new();
         for (is_remote, writers, ceilings) in [
             (false, 1, [2_750, 1_170]),
             (false, 64, [560, 180]),
@@ -184,7 +185,7 @@ fn a_quick_command_takes_few_allocations_and_wake_ups() {
             let mut least = [u64::MAX; 2];
             let holds =
                 |least: [u64; 2]| (0..2).all(|at| (100..=ceilings[at]).contains(&least[at]));
-            for _ in 0..200 {
+            for _ in 0..100 {
                 let leader = rafts.iter().find(|it| it.status().is_leader()).unwrap_or(&rafts[0]);
                 let client = if is_remote { &remote } else { leader.client().unwrap() };
                 let found = costs(client, writers).await;
@@ -194,11 +195,13 @@ fn a_quick_command_takes_few_allocations_and_wake_ups() {
                 }
             }
 
-            assert!(
-                holds(least),
-                "100 commands of {writers} writers (remote: {is_remote}) take {least:?} \
-                 allocations and wake-ups, expected at most {ceilings:?}"
-            );
+            if !holds(least) {
+                excesses.push(format!(
+                    "100 commands of {writers} writers (remote: {is_remote}) take {least:?} \
+                     allocations and wake-ups, expected at most {ceilings:?}"
+                ));
+            }
         }
+        assert!(excesses.is_empty(), "{excesses:#?}");
     });
 }
