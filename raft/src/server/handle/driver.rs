@@ -72,8 +72,7 @@ pub(super) fn launcher<S: StateMachine + Send + 'static, E: Env>(
 ) -> Launcher<E> {
     Box::new(|Launch { env, raft, boot, peers, limits, listener, mut profile, hub }| {
         // A `Machine` promises nothing about its queries, and the first one may decode its state.
-        let is_typed = profile.gate.as_ref().is_some_and(|gate| gate.compares_states());
-        profile.has_slow_queries = is_typed || !machine.is_quick();
+        profile.has_slow_queries = profile.is_typed() || !machine.is_quick();
         tap.iter_mut().for_each(|tap| tap.launched(raft.cluster, raft.me.node, profile.origin));
         let feeder = Box::new(Feeder::new(hub, raft.me.node, tap));
         let config = ServerConfig {

@@ -76,7 +76,8 @@ pub trait Machine: Default + Serialize + DeserializeOwned + Send + 'static {
 
     /// Set it if every command takes far less than a millisecond, and never blocks. A member then
     /// applies commands in the step that commits them, which saves two switches of threads for each
-    /// batch. Heartbeats wait meanwhile. Reads and snapshots may still take long.
+    /// batch. Heartbeats and the handle's own methods wait meanwhile, and a member logs a warning
+    /// if that takes 50 ms. Reads and snapshots may still take long.
     ///
     /// Members may differ in it, so it needs no new [`Self::VERSION`].
     const IS_QUICK: bool = false;

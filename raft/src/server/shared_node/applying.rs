@@ -14,7 +14,7 @@ use super::{NodeState, SharedNode};
 use crate::applier::{Applier, StateMachine};
 use crate::node::{HaltReason, Job, Node, words_of};
 use crate::server::env::Env;
-use crate::types::LogIndex;
+use crate::types::{LocalTime, LogIndex};
 
 /// The end of a read: the last entry that its state includes, and its result or the payload of its
 /// panic.
@@ -23,6 +23,9 @@ pub(in crate::server) type Lent<R> = oneshot::Receiver<(LogIndex, Result<R, Box<
 /// The time after which a job ends, even if more commands wait. Their clients need not wait for the
 /// rest.
 const JOB_NS: u64 = 5_000_000;
+
+/// Quick commands that take this long together have cost a heartbeat, at the default interval.
+const SLOW_STEP_NS: u64 = 50_000_000;
 
 impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
     /// Lets the state machine work if commands are due.
@@ -140,6 +143,28 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         if let Some(panic) = state.node.panic.take().filter(|_| state.halted.is_none()) {
             let (entry, words) = *panic;
             self.halt_at_panic(state, describe_panic(entry.prev(), entry, &words));
+        }
+    }
+
+    /// Warns if a step has applied commands of a quick `Machine`, and took long. It does so less
+    /// and less often.
+    pub(super) fn warn_if_not_quick(&self, began: LocalTime, state: &mut NodeState<S>) {
+        let (first, last) = (self.applied.index().next(), state.node.applied());
+        let is_quick = || state.node.applier().is_some_and(|it| it.machine().is_quick());
+        if last < first || !self.profile.is_typed() || !is_quick() {
+            return;
+        }
+
+        let took_ns = self.env.now().0.saturating_sub(began.0);
+        state.slow_steps += u64::from(took_ns >= SLOW_STEP_NS);
+        if took_ns >= SLOW_STEP_NS && state.slow_steps.is_power_of_two() {
+            tracing::warn!(
+                target: "squall",
+                node = self.me.0,
+                "the commands of entries {first} to {last} delayed consensus for {} ms; unless \
+                 the whole process stalled, remove `Machine::IS_QUICK`",
+                took_ns / 1_000_000
+            );
         }
     }
 

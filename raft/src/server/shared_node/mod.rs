@@ -147,6 +147,8 @@ pub(super) struct NodeState<S: StateMachine> {
     pub(super) stopping: bool,
     /// True if the state machine works in the background, or is about to.
     pub(super) applies: bool,
+    /// The number of steps in which quick commands took long.
+    slow_steps: u64,
     /// The threads that wait for a look at the state machine.
     pub(super) inspectors: usize,
     leadership: Leadership,
@@ -223,7 +225,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         node.apply_when_asked();
         node.expect_meetings();
         node.catches_panics = true;
-        node.ignores_digests = profile.gate.as_ref().is_some_and(|gate| gate.compares_states());
+        node.ignores_digests = profile.is_typed();
         node.trailing_bytes = profile.trailing_bytes;
         if profile.snapshots_in_proportion {
             node.snapshot_in_proportion();
@@ -246,6 +248,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             stopping,
             applies,
             inspectors: 0,
+            slow_steps: 0,
             leadership,
             is_removed: false,
         };
@@ -498,6 +501,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
 
         state.effects = effects;
         self.halt_if_panicked(state);
+        self.warn_if_not_quick(now, state);
         state.queue_log_ops();
         for (id, query) in state.node.take_answerable() {
             if let Some(reply_to) = state.open.remove(id.0) {

@@ -61,3 +61,10 @@ impl Default for BackupReads {
         Self { places: Arc::new(Semaphore::new(BACKUP_READS_MAX)), turn: Semaphore::new(1) }
     }
 }
+
+impl Profile {
+    /// Returns whether the state machine is a `Machine`. Only those have their states compared.
+    pub(in crate::server) fn is_typed(&self) -> bool {
+        self.gate.as_ref().is_some_and(|gate| gate.compares_states())
+    }
+}

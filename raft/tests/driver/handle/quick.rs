@@ -11,6 +11,7 @@ use crate::handle::hosts::{LIST, LONG, assert_says, hosts};
 use crate::kit::in_time;
 
 /// Each test's runtime runs on the test's own thread.
+#[expect(clippy::disallowed_methods, reason = "the test is about threads")]
 fn is_in_background() -> bool {
     thread::current().name() == Some("squall-apply")
 }

@@ -36,7 +36,7 @@ fn op() -> impl Strategy<Value = DiskOp> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { failure_persistence: None, ..squall_effort::cases(16) })]
+    #![proptest_config(ProptestConfig { failure_persistence: None, ..squall_effort::cases(128) })]
 
     #[test]
     fn a_folder_in_memory_answers_as_a_real_one(ops in prop::collection::vec(op(), 300)) {
@@ -44,6 +44,8 @@ proptest! {
             (Folder::open(&unused_path("twin")).unwrap().files, MemDisk::new());
         for op in ops {
             prop_assert_eq!(memory.execute(&op), real.execute(&op), "{:?}", op);
+            let all = DiskOp::Read { file: "a".into(), offset: 0, len: 1 << 20 };
+            prop_assert!(memory.execute(&all) == real.execute(&all), "after {:?}", op);
         }
     }
 }

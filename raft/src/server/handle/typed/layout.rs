@@ -142,6 +142,7 @@ pub(super) fn admit_command<M: Machine>(bytes: &[u8]) -> Result<Level, String> {
     })
 }
 
+#[expect(clippy::disallowed_methods, reason = "the ids of types are only compared for equality")]
 pub(super) fn answer<M: Machine>(value: &M::Answer) -> Bytes {
     if TypeId::of::<M::Answer>() == TypeId::of::<()>() {
         return Bytes::from_static(UNIT_ANSWER);

@@ -363,6 +363,7 @@ impl<M: Machine> StateMachine for Typed<M> {
         self.state.get().is_none()
             || self.shared.board.sample_due().is_some_and(is_sampled)
             || self.shared.has_replaced.load(Acquire)
+            || !self.encoded.is_empty()
     }
 
     fn after_restore(&self, epoch: &Epoch) -> Option<Bytes> {
