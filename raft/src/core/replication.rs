@@ -400,7 +400,13 @@ impl Core {
         let snapshot = self.snapshot_for(answer.from.node);
         let Role::Leader(leader) = &mut self.role else { return };
         let Some(progress) = leader.progress_mut(answer.from.node) else { return };
-        if progress.session != answer.session || !progress.rejection_is_news(prev) {
+
+        // Each purge restarts a probe at the head, in a new session. If purges come faster than a
+        // round trip, every rejection is of an older session, and no snapshot would ever be sent.
+        let head = self.log.head().index;
+        let lacks_head = progress.is_probing_at(head) && progress.matched < prev && prev < head;
+        let is_news = progress.session == answer.session && progress.rejection_is_news(prev);
+        if !is_news && !lacks_head {
             refuse(Refusal::StaleSession, out);
             return;
         }
@@ -427,7 +433,7 @@ impl Core {
             }));
         }
 
-        let is_purged = prev <= self.log.head().index;
+        let is_purged = prev <= head;
         mutant!(self.config, SnapshotNeverSent, is_purged = false);
         if is_purged {
             // The follower lacks entries that are purged here.

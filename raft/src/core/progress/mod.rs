@@ -224,6 +224,11 @@ impl Progress {
         }
     }
 
+    /// Returns whether the present probe asks for the entry at this index.
+    pub(super) fn is_probing_at(&self, index: LogIndex) -> bool {
+        matches!(self.mode, Mode::Probe { .. }) && self.next == index.next()
+    }
+
     /// Restarts replication, one append at a time, after the last entry that may agree.
     pub fn probe_behind(&mut self, agreed_at_most: LogIndex) {
         self.next = agreed_at_most.max(self.matched).next();
