@@ -125,10 +125,10 @@ mod tests {
         let slow = window.begin().unwrap();
         for _ in 1..SPAN {
             let quick = window.begin().unwrap();
-            window.end(quick);
+            assert!(!window.end(quick));
         }
         assert_eq!(window.begin(), Err(NoNumber::Full));
-        window.end(slow);
+        assert!(window.end(slow), "waiting commands must be woken");
         assert_eq!(window.begin().unwrap().sequence, SPAN + 1);
     }
 

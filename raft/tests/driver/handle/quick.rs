@@ -1,5 +1,7 @@
 //! A `Machine` whose commands are quick. All of its other work must stay in the background.
 
+#![expect(clippy::disallowed_methods, reason = "the tests are about threads and their time")]
+
 use std::sync::Mutex;
 use std::thread;
 use std::time::Duration;
@@ -8,10 +10,9 @@ use serde::{Deserialize, Serialize};
 use squall_raft::{Applying, Machine};
 
 use crate::handle::hosts::{LIST, LONG, assert_says, hosts};
-use crate::kit::in_time;
+use crate::kit::{Log, in_time};
 
 /// Each test's runtime runs on the test's own thread.
-#[expect(clippy::disallowed_methods, reason = "the test is about threads")]
 fn is_in_background() -> bool {
     thread::current().name() == Some("squall-apply")
 }
@@ -121,4 +122,27 @@ async fn fingerprints_and_snapshots_of_a_quick_machine_stay_in_the_background() 
     rafts[0].apply(()).await.unwrap();
     assert!(start(3).await.read(|state| state.0).await.unwrap() > 0);
     assert!(!PASSES.lock().unwrap().contains(&false));
+}
+
+#[derive(Default, Serialize, Deserialize)]
+struct Sleeper;
+
+impl Machine for Sleeper {
+    type Command = ();
+    type Answer = bool;
+    const IS_QUICK: bool = true;
+
+    fn apply(&mut self, (): (), _: &Applying) -> bool {
+        thread::sleep(Duration::from_millis(60));
+        is_in_background()
+    }
+}
+
+#[tokio::test]
+async fn a_slow_command_that_claims_to_be_quick_gets_a_warning() {
+    let ([host], log) = (hosts(), Log::listen());
+    let raft = host.start::<Sleeper>(&[]).await;
+    in_time("a quick command", async { while raft.apply(()).await.unwrap().answer {} }).await;
+    raft.apply(()).await.unwrap();
+    log.until(&["delayed consensus", "remove `Machine::IS_QUICK`"]).await;
 }
