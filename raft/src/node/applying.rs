@@ -231,7 +231,16 @@ impl<S: StateMachine> Node<S> {
     /// The node then continues while a command takes its time. It has no [applier](Self::applier)
     /// meanwhile.
     pub fn apply_when_asked(&mut self) {
-        let is_quick = self.config.machine.is_quick() && self.pace == Pace::AtOnce;
+        self.set_quick(self.config.machine.is_quick() && self.pace == Pace::AtOnce);
+    }
+
+    #[cfg(feature = "driver")]
+    pub(crate) fn is_quick(&self) -> bool {
+        self.pace == Pace::Quickly
+    }
+
+    /// Chooses whether later steps apply the commands that they commit, or leave them to jobs.
+    pub(crate) const fn set_quick(&mut self, is_quick: bool) {
         self.pace = if is_quick { Pace::Quickly } else { Pace::WhenAsked };
     }
 

@@ -74,10 +74,12 @@ pub trait Machine: Default + Serialize + DeserializeOwned + Send + 'static {
     /// it.
     const VERSION: u32 = 1;
 
-    /// Set it if every command takes far less than a millisecond, and never blocks. A member then
-    /// applies commands in the step that commits them, which saves two switches of threads for each
-    /// batch. Heartbeats and the handle's own methods wait meanwhile, and a member logs a warning
-    /// if that takes 50 ms. Reads and snapshots may still take long.
+    /// Set it if a command takes at most about 20 µs, and never blocks. A member then applies up to
+    /// 1,024 commands in the step that commits them, which saves two switches of threads. Reads and
+    /// snapshots may still take long.
+    ///
+    /// Heartbeats and the handle's own methods wait for that step, so a slow one can cause an
+    /// election. After one of 50 ms, the member logs a warning, and ignores this setting for 10 s.
     ///
     /// Members may differ in it, so it needs no new [`Self::VERSION`].
     const IS_QUICK: bool = false;

@@ -27,6 +27,9 @@ const JOB_NS: u64 = 5_000_000;
 /// Quick commands that take this long together have cost a heartbeat, at the default interval.
 const SLOW_STEP_NS: u64 = 50_000_000;
 
+/// Commands then stay in the background for this long. The cause may have been a stalled process.
+const BACKGROUND_NS: u64 = 10_000_000_000;
+
 impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
     /// Lets the state machine work if commands are due.
     pub(super) fn apply_if_due(&self, state: &mut NodeState<S>) {
@@ -146,24 +149,27 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         }
     }
 
-    /// Warns if a step has applied commands of a quick `Machine`, and took long. It does so less
-    /// and less often.
-    pub(super) fn warn_if_not_quick(&self, began: LocalTime, state: &mut NodeState<S>) {
+    /// Moves the commands of a quick `Machine` to the background for a while, after a step with
+    /// them took long. Several such steps in a row would cause an election.
+    pub(super) fn watch_quick_commands(&self, began: LocalTime, state: &mut NodeState<S>) {
+        if state.quick_again_at.take_if(|at| *at <= began).is_some() {
+            state.node.set_quick(true);
+        }
         let (first, last) = (self.applied.index().next(), state.node.applied());
-        let is_quick = || state.node.applier().is_some_and(|it| it.machine().is_quick());
-        if last < first || !self.profile.is_typed() || !is_quick() {
+        if last < first || !state.node.is_quick() || !self.profile.is_typed() {
             return;
         }
 
-        let took_ns = self.env.now().0.saturating_sub(began.0);
-        state.slow_steps += u64::from(took_ns >= SLOW_STEP_NS);
-        if took_ns >= SLOW_STEP_NS && state.slow_steps.is_power_of_two() {
+        let now = self.env.now();
+        if !began.is_within_ns(SLOW_STEP_NS, now) {
+            state.node.set_quick(false);
+            state.quick_again_at = Some(now.plus_ns(BACKGROUND_NS));
             tracing::warn!(
                 target: "squall",
                 node = self.me.0,
                 "the commands of entries {first} to {last} delayed consensus for {} ms; unless \
                  the whole process stalled, remove `Machine::IS_QUICK`",
-                took_ns / 1_000_000
+                now.0.saturating_sub(began.0) / 1_000_000
             );
         }
     }

@@ -147,8 +147,8 @@ pub(super) struct NodeState<S: StateMachine> {
     pub(super) stopping: bool,
     /// True if the state machine works in the background, or is about to.
     pub(super) applies: bool,
-    /// The number of steps in which quick commands took long.
-    slow_steps: u64,
+    /// The time until which quick commands are applied in the background.
+    quick_again_at: Option<LocalTime>,
     /// The threads that wait for a look at the state machine.
     pub(super) inspectors: usize,
     leadership: Leadership,
@@ -248,7 +248,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             stopping,
             applies,
             inspectors: 0,
-            slow_steps: 0,
+            quick_again_at: None,
             leadership,
             is_removed: false,
         };
@@ -501,7 +501,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
 
         state.effects = effects;
         self.halt_if_panicked(state);
-        self.warn_if_not_quick(now, state);
+        self.watch_quick_commands(now, state);
         state.queue_log_ops();
         for (id, query) in state.node.take_answerable() {
             if let Some(reply_to) = state.open.remove(id.0) {

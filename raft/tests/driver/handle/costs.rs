@@ -185,7 +185,7 @@ fn a_quick_command_takes_few_allocations_and_wake_ups() {
             let mut least = [u64::MAX; 2];
             let holds =
                 |least: [u64; 2]| (0..2).all(|at| (100..=ceilings[at]).contains(&least[at]));
-            for _ in 0..100 {
+            for _ in 0..300 {
                 let leader = rafts.iter().find(|it| it.status().is_leader()).unwrap_or(&rafts[0]);
                 let client = if is_remote { &remote } else { leader.client().unwrap() };
                 let found = costs(client, writers).await;
@@ -193,6 +193,8 @@ fn a_quick_command_takes_few_allocations_and_wake_ups() {
                 if holds(least) {
                     break;
                 }
+                // After a stall of this process, commands take the slower way for some seconds.
+                tokio::time::sleep(std::time::Duration::from_millis(200)).await;
             }
 
             if !holds(least) {

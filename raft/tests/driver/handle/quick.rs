@@ -139,10 +139,11 @@ impl Machine for Sleeper {
 }
 
 #[tokio::test]
-async fn a_slow_command_that_claims_to_be_quick_gets_a_warning() {
+async fn slow_commands_that_claim_to_be_quick_move_to_the_background() {
     let ([host], log) = (hosts(), Log::listen());
     let raft = host.start::<Sleeper>(&[]).await;
     in_time("a quick command", async { while raft.apply(()).await.unwrap().answer {} }).await;
     raft.apply(()).await.unwrap();
     log.until(&["delayed consensus", "remove `Machine::IS_QUICK`"]).await;
+    assert!(raft.apply(()).await.unwrap().answer, "the next command is in the background");
 }
