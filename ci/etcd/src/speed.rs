@@ -82,6 +82,17 @@ impl Client {
         }
     }
 
+    /// A member that has lost its leadership passes its writes on, which is other work.
+    fn is_at_follower(&self) -> bool {
+        match self {
+            #[cfg(feature = "openraft")]
+            Self::Handle(raft) => !raft.status().is_leader(),
+            #[cfg(feature = "openraft")]
+            Self::QuickHandle(raft) => !raft.status().is_leader(),
+            _ => false,
+        }
+    }
+
     async fn range(&self, caller: u64, key: u64) -> Result<()> {
         let found = match self {
             Self::Etcd(client) => {
@@ -166,6 +177,10 @@ async fn measure(
     let mut latencies = Vec::new();
     for caller in Vec::from_iter((0..callers).map(call)) {
         latencies.extend(caller.await??);
+    }
+
+    if client.is_at_follower() {
+        return Err("found another leader than at the start, expected the same; run again".into());
     }
 
     let mut count = latencies.len() as u64;

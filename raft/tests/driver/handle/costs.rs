@@ -176,30 +176,33 @@ fn a_quick_command_takes_few_allocations_and_wake_ups() {
 
         let mut excesses = Vec::new();
         for (is_remote, writers, ceilings) in [
-            (false, 1, [2_750, 1_170]),
+            (false, 1, [2_690, 1_270]),
             (false, 64, [560, 180]),
-            (true, 1, [3_250, 1_630]),
+            (true, 1, [3_190, 1_670]),
             (true, 64, [930, 180]),
         ] {
-            // Heartbeats, elections and upkeep add to some rounds, so the cheapest one counts.
-            let mut least = [u64::MAX; 2];
+            // Heartbeats and upkeep add to some rounds, and a lucky order of tasks saves in others.
+            // So the median counts. An election or a stall spoils all rounds for some seconds.
+            let mut median = [0; 2];
             let holds =
-                |least: [u64; 2]| (0..2).all(|at| (100..=ceilings[at]).contains(&least[at]));
-            for _ in 0..300 {
+                |counts: [u64; 2]| (0..2).all(|at| (100..=ceilings[at]).contains(&counts[at]));
+            for _ in 0..150 {
                 let leader = rafts.iter().find(|it| it.status().is_leader()).unwrap_or(&rafts[0]);
                 let client = if is_remote { &remote } else { leader.client().unwrap() };
-                let found = costs(client, writers).await;
-                least = [0, 1].map(|at| least[at].min(found[at]));
-                if holds(least) {
+                let mut rounds = [[0; 2]; 7];
+                for round in &mut rounds {
+                    *round = costs(client, writers).await;
+                }
+                median = [0, 1].map(|at| *rounds.map(|it| it[at]).select_nth_unstable(3).1);
+                if holds(median) {
                     break;
                 }
-                // After a stall of this process, commands take the slower way for some seconds.
                 tokio::time::sleep(std::time::Duration::from_millis(200)).await;
             }
 
-            if !holds(least) {
+            if !holds(median) {
                 excesses.push(format!(
-                    "100 commands of {writers} writers (remote: {is_remote}) take {least:?} \
+                    "100 commands of {writers} writers (remote: {is_remote}) take {median:?} \
                      allocations and wake-ups, expected at most {ceilings:?}"
                 ));
             }
