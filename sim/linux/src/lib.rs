@@ -2,11 +2,11 @@
 //! calls.
 //!
 //! ```text
-//! World  <->  Machine  <->  Kernel  <->  Guest  <->  a real child process
+//! World  <->  Machine  <->  Kernel  <->  Guest  <->  real child processes
 //!          segments, disk     calls      ptrace
 //! ```
 //!
-//! One thread of a child runs at a time, from one call to the next. Only its memory is real. This
+//! One thread of a machine runs at a time, from one call to the next. Only its memory is real. This
 //! crate is an inner part of `squall-sim`. Not here: command lines and verdicts. Read next:
 //! `machine`, `kernel`, `tracer`.
 
@@ -24,9 +24,11 @@
 mod command;
 mod kernel;
 mod machine;
+mod report;
+mod text;
 mod tracer;
 
-pub use self::command::{Command, Exit, HOME, address_of, first_folders, name_of, request_in};
-pub use self::kernel::Segment;
-pub use self::machine::{Config, Machine, Report, Request};
-pub use self::tracer::probe;
+pub use self::command::{Command, Exit, HOME, address_of, interpreter_in, name_of, request_in};
+pub use self::kernel::{Remains, Segment};
+pub use self::machine::{Config, Machine, too_much_data};
+pub use self::report::{Ending, Report, Request};

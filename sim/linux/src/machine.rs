@@ -1,30 +1,28 @@
 //! A node of the world that runs programs: either one server on the world's disk, or all clients.
 //!
-//! Each client has an address of its own, and a disk that takes no time and never fails.
+//! Each client has a kernel and an address of its own, and a disk that takes no time and never
+//! fails.
 
-use core::net::{Ipv4Addr, SocketAddrV4};
+use core::net::Ipv4Addr;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
-use std::fmt;
 
 use nix::libc::{SIGINT, SIGKILL, SIGTERM};
+use squall_core::disk::mount::{DATA_BYTES_MAX, Listing, Note};
 use squall_core::disk::{Disk, Stamp};
-use squall_core::system::{Described, Gist, View};
 use squall_entropy::v1::mix;
 use squall_raft::observation::RoleKind;
-use squall_raft::process::{
-    Boot, Effect, Effects, FileName, HashEncode, Input, OpId, Process, Sink,
-};
-use squall_raft::types::{LocalTime, NodeId};
+use squall_raft::process::{Boot, Effect, Effects, Input, OpId, Process};
+use squall_raft::types::LocalTime;
 
 use crate::kernel::{Kernel, NEVER, Output, SECOND, Segment, Start};
-use crate::{Command, Exit, address_of, name_of, request_in};
+use crate::{Command, Ending, Exit, Remains, Report, Request, address_of, name_of, request_in};
 
 /// A server that was asked to stop is killed after this time.
 const GRACE_NS: u64 = 3 * SECOND;
 
-/// The number of a server among the processes of its machine. Clients count from 1.
-const SERVER: u8 = 0;
+/// The number of a server among the kernels of its node. Clients count from 1.
+pub(crate) const SERVER: u8 = 0;
 
 /// The settings of one boot.
 #[derive(Clone, Default)]
@@ -35,8 +33,10 @@ pub struct Config {
     pub nodes: u64,
     /// The server, if this node has one.
     pub command: Option<Command>,
-    /// Its files: see [`Disk::inodes`].
-    pub listing: Vec<(FileName, usize, u64)>,
+    /// Its files.
+    pub listing: Listing,
+    /// All else that its last start has left.
+    pub remains: Remains,
     /// The disk with which each client begins.
     pub disk: Disk,
     /// The wall time, since 1970.
@@ -47,44 +47,26 @@ pub struct Config {
     pub leader_text: Option<String>,
 }
 
-/// A request of the run.
-#[derive(Clone, Debug)]
-pub enum Request {
-    /// Start this client, in place of its present process.
-    Start(u8, Command),
-    /// Send SIGTERM or SIGINT to the server.
-    Stop,
-    /// Move the wall clock by this many nanoseconds.
-    StepClock(i64),
-    /// Reset the connections with a node.
-    Reset(u64),
-}
-
-/// Something that a process has done. Its number is 0 for a server.
-#[derive(Clone, Debug)]
-pub enum Report {
-    /// It has printed a line.
-    Line(u8, String),
-    /// A server says that it leads in a term, or that it follows.
-    Role(RoleKind, u64),
-    /// It listens on an address.
-    Listens(u8, SocketAddrV4),
-    /// A server has read its disk, as far as one can tell: it waits for something else.
-    Idle,
-    /// It has ended. The paths are the last ones that it did not find.
-    Ended(u8, Exit, Vec<String>),
-}
-
 /// A machine.
 pub struct Machine {
     config: Config,
     boot: Boot,
-    /// Each with its deadline. A look at the world only lends them, and a debugger must take them.
-    processes: RefCell<BTreeMap<u8, (Kernel, u64)>>,
-    /// The disk of each client, and the number of its starts.
-    clients: BTreeMap<u8, (Disk, u64)>,
+    /// The kernels' clock at the boot. The world's clock begins anew at each one, and that of Linux
+    /// only after a power loss.
+    origin_ns: u64,
+    /// Each with its deadline. A look at the world only lends them, and a kill must take them.
+    kernels: RefCell<BTreeMap<u8, (Kernel, u64)>>,
+    clients: BTreeMap<u8, Client>,
     was_idle: bool,
     kills_at_ns: u64,
+}
+
+#[derive(Default)]
+struct Client {
+    disk: Disk,
+    starts: u64,
+    /// While it has no kernel.
+    remains: Remains,
 }
 
 impl Clone for Machine {
@@ -93,127 +75,220 @@ impl Clone for Machine {
     }
 }
 
-impl Machine {
-    /// The node and the process that have an address.
-    const fn route(&self, segment: &Segment) -> (NodeId, u8) {
-        match segment.to.ip().octets() {
-            [127, 1, 0, node] if node as u64 <= self.config.nodes => (NodeId(node as u64), SERVER),
-            [127, 1, 1, client] => (NodeId(self.config.nodes + 1), client),
-            _ => (NodeId(0), SERVER),
+/// The end of a program whose disk has passed its bound.
+#[must_use]
+pub fn too_much_data() -> Exit {
+    Exit::Unsupported(format!("has more than {} GiB of data on its disk", DATA_BYTES_MAX >> 30))
+}
+
+impl Client {
+    fn deadline_ns(&self) -> u64 {
+        self.remains.now_ns().zip(self.remains.wait_ns()).map_or(NEVER, |(now, wait)| now + wait)
+    }
+
+    /// Carries out an operation, and those that follow it in its turn.
+    fn serve_disk(&mut self, kernel: &mut Kernel, first: Output) {
+        kernel.notes.drain(..).for_each(|note| self.disk.take_note(note));
+        let mut next = Some(first);
+        while let Some(Output::Disk(seq, what)) = next {
+            kernel.disk_done(seq, self.disk.execute(&what, Stamp::default()));
+            next = kernel.outputs.pop();
         }
     }
+}
 
-    /// The segments that the machine sends if its server is killed now.
-    #[must_use]
-    pub fn farewells(&self) -> Vec<(NodeId, Segment)> {
-        self.processes
-            .borrow()
-            .values()
-            .flat_map(|(kernel, _)| kernel.farewells())
-            .map(|it| (self.route(&it).0, it))
-            .collect()
+impl Machine {
+    const fn clock_ns(&self, now: LocalTime) -> u64 {
+        now.0 - self.boot.now.0 + self.origin_ns
     }
 
-    /// Stops all processes for a debugger. Returns the number of each, with its real process id.
-    /// The run cannot continue.
+    /// Ends the processes of a server, just before the world ends its node.
     #[must_use]
-    pub fn release(&self) -> Vec<(u8, i32)> {
-        self.processes
-            .borrow_mut()
-            .iter_mut()
-            .filter_map(|(number, (kernel, _))| Some((*number, kernel.release()?)))
+    pub fn kill(&self, now: LocalTime) -> Option<Remains> {
+        let (mut kernel, _) = self.kernels.borrow_mut().remove(&SERVER)?;
+        kernel.now_ns = self.clock_ns(now);
+        Some(kernel.into_remains())
+    }
+
+    /// The notes for a server's disk, perhaps with all stores through mappings.
+    #[must_use]
+    pub fn take_notes(&self, with_all_stores: bool) -> Vec<Note> {
+        let mut kernels = self.kernels.borrow_mut();
+        let Some((kernel, _)) = kernels.get_mut(&SERVER) else { return Vec::new() };
+        if with_all_stores {
+            kernel.collect_all_stores();
+        }
+        std::mem::take(&mut kernel.notes)
+    }
+
+    /// Stops all processes for a debugger. Returns for each the number of its client, its name
+    /// unless it is the first one, and its real id. The run cannot continue.
+    #[must_use]
+    pub fn release(&self) -> Vec<(u8, Option<String>, i32)> {
+        let mut all = Vec::new();
+        for (number, (kernel, _)) in self.kernels.borrow_mut().iter_mut() {
+            all.extend(
+                kernel.release_processes().into_iter().map(|(name, pid)| (*number, name, pid)),
+            );
+        }
+        all
+    }
+
+    /// A line about each process, with the number of its client.
+    pub(crate) fn describe(&self) -> Vec<(u8, String)> {
+        let kernels = self.kernels.borrow();
+        kernels
+            .iter()
+            .flat_map(|(number, (it, _))| std::iter::repeat(*number).zip(it.describe()))
             .collect()
     }
 
     fn start(&mut self, number: u8, command: Command, now_ns: u64, out: &mut Effects<Self>) {
-        let (config, elapsed_ns) = (&self.config, now_ns - self.boot.now.0);
-        let (host, address, listing, starts) = if number == SERVER {
-            (name_of(config.node), address_of(config.node), config.listing.clone(), 0)
+        let (config, elapsed_ns) = (&mut self.config, now_ns - self.origin_ns);
+        let (host, address, listing, remains, starts) = if number == SERVER {
+            let listing = std::mem::take(&mut config.listing);
+            (name_of(config.node), address_of(config.node), listing, &mut config.remains, 0)
         } else {
-            let (disk, starts) =
-                self.clients.entry(number).or_insert_with(|| (config.disk.clone(), 0));
+            let new = || Client { disk: config.disk.clone(), ..Client::default() };
+            let Client { disk, starts, remains } = self.clients.entry(number).or_insert_with(new);
             *starts += 1;
-            (format!("client{number}"), Ipv4Addr::new(127, 1, 1, number), disk.inodes(), *starts)
+            (
+                format!("client{number}"),
+                Ipv4Addr::new(127, 1, 1, number),
+                disk.listing(),
+                remains,
+                *starts,
+            )
         };
 
-        let (wall_ns, stormy_ns) =
-            (config.wall_ns + elapsed_ns, config.stormy_ns.saturating_sub(elapsed_ns));
-        let entropy = mix(self.boot.entropy, number.into(), starts, 0, 0);
-        match Kernel::new(
-            command,
-            Start {
-                host,
-                address,
-                nodes: config.nodes,
-                entropy,
-                now_ns,
-                wall_ns,
-                stormy_ns,
-                listing,
-            },
-        ) {
-            Ok(kernel) => drop(self.processes.get_mut().insert(number, (kernel, now_ns))),
-            Err(exit) => out.observe(Report::Ended(number, exit, Vec::new())),
+        let start = Start {
+            host,
+            address,
+            nodes: config.nodes,
+            entropy: mix(self.boot.entropy, number.into(), starts, 0, 0),
+            now_ns,
+            wall_ns: config.wall_ns + elapsed_ns,
+            stormy_ns: config.stormy_ns.saturating_sub(elapsed_ns),
+            listing,
+            remains: std::mem::take(remains),
+        };
+        match Kernel::new(command, start) {
+            Ok(kernel) => drop(self.kernels.get_mut().insert(number, (kernel, now_ns))),
+            Err(exit) => {
+                let (missed, children, remains) = Default::default();
+                out.observe(Report::Ended(
+                    number,
+                    Ending { exit, missed, children, remains }.into(),
+                ));
+            }
         }
     }
 
-    /// Gives a process an input, and lets it run. Returns false if there is no such process.
+    fn send(&self, segments: impl IntoIterator<Item = Segment>, out: &mut Effects<Self>) {
+        for message in segments {
+            out.push(Effect::Send { to: message.node(self.config.nodes), message });
+        }
+    }
+
+    /// Ends the processes of a server or a client. Without an exit, that is not reported.
+    fn end(&mut self, number: u8, now_ns: u64, exit: Option<Exit>, out: &mut Effects<Self>) {
+        let Some((mut kernel, _)) = self.kernels.get_mut().remove(&number) else { return };
+        kernel.now_ns = now_ns;
+        let (missed, children, mut remains) =
+            (kernel.missed_paths(), kernel.children(), kernel.into_remains());
+        self.send(remains.advance(0, None), out);
+        let exit = remains.refusal.take().or(exit);
+        if let Some(client) = self.clients.get_mut(&number) {
+            remains.notes.drain(..).for_each(|note| client.disk.take_note(note));
+            client.remains = std::mem::take(&mut remains);
+        }
+
+        if let Some(exit) = exit {
+            out.observe(Report::Ended(number, Ending { exit, missed, children, remains }.into()));
+        }
+        if number == SERVER {
+            out.push(Effect::Halt { reason: "its program has ended" });
+        }
+    }
+
+    /// Gives a kernel an input, and lets it run.
     fn run(
         &mut self,
         number: u8,
         now_ns: u64,
         out: &mut Effects<Self>,
         input: &mut dyn FnMut(&mut Kernel),
-    ) -> bool {
-        let mut processes = self.processes.borrow_mut();
-        let Some((kernel, deadline_ns)) = processes.get_mut(&number) else { return false };
+    ) {
+        let (mut kernels, mut exit) = (self.kernels.borrow_mut(), None);
+        let Some((kernel, deadline_ns)) = kernels.get_mut(&number) else { return };
         kernel.now_ns = now_ns;
         input(kernel);
         kernel.run();
         for output in std::mem::take(&mut kernel.outputs) {
             match output {
-                Output::Send(message) => {
-                    out.push(Effect::Send { to: self.route(&message).0, message })
-                }
+                Output::Send(segment) => self.send([segment], out),
                 Output::Disk(seq, what) => match self.clients.get_mut(&number) {
-                    Some((disk, _)) => {
-                        let mut next = Some(Output::Disk(seq, what));
-                        while let Some(Output::Disk(seq, what)) = next {
-                            kernel.disk_done(seq, disk.execute(&what, Stamp::default()));
-                            next = kernel.outputs.pop();
-                        }
+                    Some(client) => {
+                        client.serve_disk(kernel, Output::Disk(seq, what));
+                        exit = client.disk.is_too_large().then(too_much_data);
                     }
                     None => {
                         out.push(Effect::Disk { op: OpId { boot: self.boot.number, seq }, what })
                     }
                 },
-                Output::Line(line) => {
+                Output::Line(process, line) => {
                     let role = self.role_in(&line).filter(|_| number == SERVER);
                     // A page takes a later report of the recovery for the end of that role.
                     self.was_idle |= role.is_some();
-                    [Report::Line(number, line)]
-                        .into_iter()
-                        .chain(role)
-                        .for_each(|report| out.observe(report));
+                    out.observe(Report::Line(number, process, line));
+                    role.into_iter().for_each(|report| out.observe(report));
                 }
                 Output::Listens(address) => out.observe(Report::Listens(number, address)),
-                Output::Exit(exit) => {
-                    out.observe(Report::Ended(number, exit, kernel.missed_paths()));
-                    if number == SERVER {
-                        out.push(Effect::Halt { reason: "its program has ended" });
-                    }
-                    return processes.remove(&number).is_some();
-                }
+                Output::Declined(call) => out.observe(Report::Declined(number, call)),
+                Output::Child(what) => out.observe(Report::Child(number, what)),
+                Output::Exit(its) => exit = Some(its),
             }
         }
 
         // A client's next step after its disk takes a moment, so that time passes.
         *deadline_ns = kernel.deadline_ns().max(now_ns + 10_000);
-        if number == SERVER && !self.was_idle && kernel.is_idle() {
+        if exit.is_some() {
+            drop(kernels);
+            self.end(number, now_ns, exit, out);
+        } else if number == SERVER && !self.was_idle && kernel.is_idle() {
             self.was_idle = true;
             out.observe(Report::Idle);
         }
-        true
+    }
+
+    /// Lets time pass for a server or a client, which perhaps gets a segment.
+    fn advance(
+        &mut self,
+        number: u8,
+        now_ns: u64,
+        segment: Option<&Segment>,
+        out: &mut Effects<Self>,
+    ) {
+        match self.clients.get_mut(&number).and_then(|it| Some((it.remains.now_ns()?, it))) {
+            Some((last_ns, ended)) => {
+                let segments = ended.remains.advance(now_ns - last_ns, segment);
+                self.send(segments, out);
+            }
+            None => self.run(number, now_ns, out, &mut |kernel| {
+                segment.into_iter().for_each(|segment| kernel.take_segment(segment));
+            }),
+        }
+    }
+
+    /// The first deadline, and the number of its client.
+    fn next_due(&self) -> Option<(u64, u8)> {
+        let of_ended = self.clients.iter().map(|(number, client)| (client.deadline_ns(), *number));
+        self.kernels
+            .borrow()
+            .iter()
+            .map(|(number, (_, at_ns))| (*at_ns, *number))
+            .chain(of_ended)
+            .min()
     }
 
     /// The role that a line claims.
@@ -235,30 +310,19 @@ impl Machine {
     fn execute(&mut self, request: Request, now_ns: u64, out: &mut Effects<Self>) {
         match request {
             Request::Start(number, command) => {
-                let farewells = self
-                    .processes
-                    .get_mut()
-                    .remove(&number)
-                    .map(|(kernel, _)| kernel.farewells())
-                    .unwrap_or_default();
-                farewells.into_iter().for_each(|message| {
-                    out.push(Effect::Send { to: self.route(&message).0, message })
-                });
+                self.end(number, now_ns, None, out);
                 self.start(number, command, now_ns, out);
             }
             Request::Stop => {
                 let signal = if self.boot.entropy.is_multiple_of(2) { SIGTERM } else { SIGINT };
                 self.kills_at_ns = self.kills_at_ns.min(now_ns + GRACE_NS);
-                self.run(SERVER, now_ns, out, &mut |kernel| kernel.signal(None, signal));
+                self.run(SERVER, now_ns, out, &mut |kernel| kernel.signal_first(signal));
             }
             Request::StepClock(by_ns) => {
-                _ = self.run(SERVER, now_ns, out, &mut |kernel| kernel.step_wall_clock(by_ns))
+                self.run(SERVER, now_ns, out, &mut |kernel| kernel.step_wall_clock(by_ns))
             }
-            Request::Reset(with) => {
-                _ = self.run(SERVER, now_ns, out, &mut |kernel| {
-                    kernel.reset_connections(address_of(with))
-                })
-            }
+            Request::Reset(with) => self
+                .run(SERVER, now_ns, out, &mut |kernel| kernel.reset_connections(address_of(with))),
         }
     }
 }
@@ -267,156 +331,51 @@ impl Process for Machine {
     type Config = Config;
     type Message = Segment;
     type Request = Request;
-    /// No order is answered.
+    /// No request is answered.
     type Reply = Request;
     type Observation = Report;
 
     fn boot(mut config: Config, boot: Boot, out: &mut Effects<Self>) -> Self {
-        let command = config.command.take();
-        let mut machine = Self {
-            config,
-            boot,
-            processes: RefCell::default(),
-            clients: BTreeMap::new(),
-            was_idle: false,
-            kills_at_ns: NEVER,
-        };
+        let (command, origin_ns) =
+            (config.command.take(), config.remains.now_ns().unwrap_or(boot.now.0));
+        let (kernels, clients) = Default::default();
+        let mut machine =
+            Self { config, boot, origin_ns, kernels, clients, was_idle: false, kills_at_ns: NEVER };
         if let Some(command) = command {
-            machine.start(SERVER, command, boot.now.0, out);
+            machine.start(SERVER, command, origin_ns, out);
         }
         machine
     }
 
-    fn handle(
-        &mut self,
-        LocalTime(now_ns): LocalTime,
-        input: Input<Self>,
-        out: &mut Effects<Self>,
-    ) {
+    fn handle(&mut self, now: LocalTime, input: Input<Self>, out: &mut Effects<Self>) {
+        let now_ns = self.clock_ns(now);
         match input {
             Input::Timer if self.kills_at_ns <= now_ns => {
-                _ = self.run(SERVER, now_ns, out, &mut |kernel| kernel.signal(None, SIGKILL))
+                self.end(SERVER, now_ns, Some(Exit::Signal(SIGKILL)), out)
             }
             Input::Timer => {
-                let due = self
-                    .processes
-                    .get_mut()
-                    .iter()
-                    .find(|(_, (_, deadline_ns))| *deadline_ns <= now_ns);
-                if let Some((&number, _)) = due {
-                    self.run(number, now_ns, out, &mut |_| {});
+                if let Some((_, number)) = self.next_due() {
+                    self.advance(number, now_ns, None, out);
                 }
             }
-            Input::Message { from, message } => {
-                if !self.run(self.route(&message).1, now_ns, out, &mut |kernel| {
-                    kernel.take_segment(&message)
-                }) && let Some(message) = message.refusal()
-                {
-                    out.push(Effect::Send { to: from, message });
-                }
+            Input::Message { message, .. } => {
+                self.advance(message.client().unwrap_or(SERVER), now_ns, Some(&message), out);
             }
             Input::DiskDone { op, result } => {
-                _ = self.run(SERVER, now_ns, out, &mut |kernel| {
+                self.run(SERVER, now_ns, out, &mut |kernel| {
                     kernel.disk_done(op.seq, result.clone())
-                })
+                });
             }
             Input::Request { request, .. } => self.execute(request, now_ns, out),
-            Input::Requests(orders) => {
-                orders.into_iter().for_each(|(_, request)| self.execute(request, now_ns, out))
+            Input::Requests(requests) => {
+                requests.into_iter().for_each(|(_, request)| self.execute(request, now_ns, out));
             }
         }
     }
 
     fn deadline(&self) -> Option<LocalTime> {
-        let first_ns = self
-            .processes
-            .borrow()
-            .values()
-            .fold(self.kills_at_ns, |first, (_, deadline_ns)| first.min(*deadline_ns));
-        (first_ns < NEVER).then_some(LocalTime(first_ns))
-    }
-}
-
-/// The words between a node's name and a verb.
-fn subject(number: u8) -> String {
-    if number == SERVER { String::new() } else { format!("client {number} ") }
-}
-
-impl Described for Machine {
-    fn message(segment: &Segment) -> impl fmt::Display {
-        segment
-    }
-
-    fn request(request: &Request) -> impl fmt::Display {
-        match request {
-            Request::Start(number, _) => format!("start client {number}"),
-            Request::Stop => "stop the program by a signal".to_owned(),
-            Request::StepClock(by_ns) => format!("move the wall clock by {} ms", by_ns / 1_000_000),
-            Request::Reset(with) => format!("reset the connections with n{with}"),
-        }
-    }
-
-    fn reply(request: &Request) -> impl fmt::Display {
-        Self::request(request)
-    }
-
-    fn observation(report: &Report) -> impl fmt::Display {
-        match report {
-            Report::Line(number, line) => {
-                format!("{}prints: {}", subject(*number), line.replace(char::is_control, " "))
-            }
-            Report::Role(role, 0) => format!("is {role}"),
-            Report::Role(role, term) => format!("is {role} of term {term}"),
-            Report::Listens(number, address) => format!("{}listens on {address}", subject(*number)),
-            Report::Idle => "waits for the first time".to_owned(),
-            Report::Ended(number, exit, _) => format!("{}{exit}", subject(*number)),
-        }
-    }
-
-    fn gist(report: &Report) -> Gist {
-        match report {
-            Report::Role(role, term) => Gist::Role(*role, *term),
-            Report::Idle => Gist::Recovered(0, (0, 0)),
-            // A story has the operations in other words, except that a client gives one up.
-            Report::Line(_, line)
-                if line.contains("\"type\"")
-                    && !line.contains("\"info\"")
-                    && line.contains("\"f\"") =>
-            {
-                Gist::Routine
-            }
-            Report::Line(..) => Gist::Printed,
-            _ => Gist::Rare,
-        }
-    }
-
-    fn payload_bytes(segment: &Segment) -> u64 {
-        segment.bytes.len() as u64
-    }
-
-    fn view(&self, _: Option<LocalTime>) -> Option<View> {
-        let lines = Vec::from_iter(
-            self.processes
-                .borrow()
-                .iter()
-                .map(|(number, (kernel, _))| subject(*number) + &kernel.describe()),
-        );
-        Some(View { fields: [("threads", lines.clone())].into_iter().collect(), lines })
-    }
-}
-
-/// Without the command, whose path differs between machines.
-impl HashEncode for Request {
-    fn encode<S: Sink>(&self, sink: &mut S) {
-        sink.bytes(Machine::request(self).to_string().as_bytes());
-    }
-}
-
-impl HashEncode for Report {
-    fn encode<S: Sink>(&self, sink: &mut S) {
-        match self {
-            Self::Line(_, line) => sink.bytes(line.as_bytes()),
-            _ => sink.bytes(Machine::observation(self).to_string().as_bytes()),
-        }
+        let first_ns = self.next_due().map_or(NEVER, |(at_ns, _)| at_ns).min(self.kills_at_ns);
+        (first_ns < NEVER)
+            .then(|| LocalTime((first_ns - self.origin_ns).saturating_add(self.boot.now.0)))
     }
 }

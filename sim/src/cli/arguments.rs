@@ -168,7 +168,7 @@ pub(super) struct Run {
     pub json: bool,
 }
 
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args)]
 pub(super) struct Replay {
     /// A record, or a scenario.
     pub what: String,

@@ -401,6 +401,9 @@ pub(crate) fn describe(
     let head = format!("{name} seed {}: {headline}", first.plan.seed);
     let evidence = evidence(judged, &how.map(|how| story(judged, how)).unwrap_or_default());
     let body = brief::times(&format!("  {message}\n  {origin}: {}\n", judged.plan.summary()));
+    let remark =
+        how.filter(|_| !hangs(judged)).and_then(|_| program().system.remark_on(&judged.plan));
+    let body = body + &remark.map(|remark| format!("  {remark}\n")).unwrap_or_default();
     format!(
         "{head}\n\
          {body}{evidence}  beside another build: {replay} --against BINARY\n  again: {replay}\n"

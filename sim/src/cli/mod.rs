@@ -73,7 +73,8 @@ pub fn main() -> ExitCode {
 
 /// Ends the process in the middle of a command, for a reason that standard error has already.
 #[cfg(programs)]
-pub(crate) fn leave(code: u8, why: &str) -> ! {
+pub(crate) fn leave(code: u8, why: &str, plan: &std::sync::Arc<crate::Plan>) -> ! {
+    replay::trace_refused(plan);
     if code == UNSUPPORTED && std::env::args_os().any(|word| word == "--json") {
         let _ = output::json(&serde_json::json!({ "verdict": "not_supported", "message": why }));
     }

@@ -44,6 +44,9 @@ pub(super) struct RunJson {
     pub judged: Counts,
     /// For each excuse, the runs that had it.
     pub excused: Counts,
+    /// For each optional system call that has failed, the runs that had it.
+    #[serde(skip_serializing_if = "Counts::is_empty")]
+    pub declined_calls: Counts,
     pub results: Vec<ResultJson>,
     pub failures: Vec<FailureJson>,
     #[serde(skip_serializing_if = "Answers::is_empty")]
@@ -162,7 +165,8 @@ pub(super) struct UntriedJson {
 
 impl RunJson {
     pub fn new(results: &Results<'_>, failures: Vec<FailureJson>, one_seed: bool) -> Self {
-        let (report, Account { judged, excused, .. }) = (&results.report, results.account());
+        let (report, Account { judged, excused, declined_calls, .. }) =
+            (&results.report, results.account());
         let sum = |pick: fn(&Tally) -> u64| report.tallies.iter().map(pick).sum();
         Self {
             runs: sum(|tally| tally.runs),
@@ -188,6 +192,7 @@ impl RunJson {
             checkers: report.arena.into(),
             judged,
             excused,
+            declined_calls,
             results: results
                 .each()
                 .map(|(at, ..)| ResultJson::new(results, at, one_seed))

@@ -100,10 +100,13 @@ pub(crate) fn program() -> &'static Program {
 /// Takes the options for programs out of a command line, or from a record that it names, and makes
 /// them the system of this process. Returns the text that other commands must repeat.
 pub(super) fn choose_programs(line: &mut Vec<OsString>) -> Result<Option<String>, String> {
-    let recorded = Options::recorded(line);
+    let recorded = Options::recorded(line).find(|name| name.starts_with("--"));
     let mut words = Options::take_words(line, recorded.is_some());
     if let Some(recorded) = &recorded {
-        let kept = shlex::split(recorded).unwrap_or_default();
+        let kept = Options::with_file_system(
+            shlex::split(recorded).unwrap_or_default(),
+            programs::ORDERED,
+        );
         let kept = Vec::from_iter(
             kept.chunks(2).filter(|option| words.chunks(2).all(|given| given[0] != option[0])),
         );
@@ -118,8 +121,8 @@ pub(super) fn choose_programs(line: &mut Vec<OsString>) -> Result<Option<String>
         Options::try_parse_from(&words).map_err(|error| error.to_string())?,
         Options::text(&words),
     );
-    let (name, system) =
-        (recorded.or_else(|| Some(text.clone())), Box::leak(programs::system(options)?));
+    let own_name = Options::text(&Options::with_file_system(words.clone(), programs::LINUX));
+    let (name, system) = (recorded.or(Some(own_name)), Box::leak(programs::system(options)?));
     Program { name, prefix: words, system, scenarios: Box::new(|| Ok(programs::scenarios())) }
         .install();
     Ok(Some(text))

@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{self, BufWriter, Write};
 use std::path::Path;
 use std::process::Command;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use serde::Serialize;
 use squall_checkers::printable::counted;
@@ -42,7 +42,24 @@ struct ReplayJson {
     story: Option<Vec<String>>,
 }
 
+/// The arguments of this process, if it replays with a trace.
+static TRACING: OnceLock<Replay> = OnceLock::new();
+
+/// Writes the trace of a run that gets no verdict. It shows how far the programs came.
+#[cfg(programs)]
+pub(super) fn trace_refused(plan: &Arc<Plan>) {
+    if let Some(arguments) = TRACING.get()
+        && let Ok(file) = arguments.trace_out.as_deref().map(create).transpose()
+        && let Ok(written) = trace(plan, How::default(), file, arguments, None)
+    {
+        terminal::keep(written);
+    }
+}
+
 pub(super) fn replay(arguments: &Replay) -> Result<u8, Refused> {
+    if wants_trace(arguments) {
+        TRACING.get_or_init(|| arguments.clone());
+    }
     let record = record(arguments)?;
     if let Some(record) = record
         .as_ref()

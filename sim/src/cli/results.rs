@@ -76,7 +76,7 @@ impl Results<'_> {
 
 /// Says what some runs have judged, and what they have excused. Only JSON has the withheld faults,
 /// which most runs have.
-pub(crate) fn describe_account(judged: &Counts, excused: &Counts) -> String {
+pub(crate) fn describe_account(judged: &Counts, excused: &Counts, declined: &Counts) -> String {
     let list = |counts: &Counts| {
         Vec::from_iter(counts.iter().map(|(name, count)| format!("{name} {count}"))).join(", ")
     };
@@ -91,5 +91,6 @@ pub(crate) fn describe_account(judged: &Counts, excused: &Counts) -> String {
     } else {
         format!("runs with an excuse: {}\n", list(&excused))
     };
-    format!("judged: {judged}\n{excused}")
+    let declined = crate::programs::describe_declined(declined).map(|line| line + "\n");
+    format!("judged: {judged}\n{excused}{}", declined.unwrap_or_default())
 }

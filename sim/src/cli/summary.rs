@@ -33,7 +33,8 @@ pub(super) const ROWS_MAX: usize = 10;
 pub(super) fn whole(results: &Results<'_>, is_verbose: bool) -> String {
     let Results { scenarios, report, .. } = results;
     let account = results.account();
-    let judged = arena(report) + &describe_account(&account.judged, &account.excused);
+    let judged = arena(report)
+        + &describe_account(&account.judged, &account.excused, &account.declined_calls);
     if is_verbose || scenarios.len() <= ROWS_MAX {
         return table(by_scenario(scenarios, report), report) + &judged + &warnings(results);
     }

@@ -97,11 +97,23 @@ impl Programs {
     fn target(self) -> Target {
         let words = shlex::split(&self.options)
             .ok_or_else(|| format!("found an open quote in `{}`, expected its end", self.options));
-        let options = words
+        let mut options = words
             .and_then(|words| Options::try_parse_from(words).map_err(|error| error.to_string()));
+
+        // A command with a record of an earlier release gets that release's file system.
+        let (mut name, line) = (self.name, Vec::from_iter(std::env::args_os()));
+        if let Ok(Options { file_system: unset @ None, .. }) = &mut options {
+            let is_command = line.iter().any(|word| word.to_string_lossy().starts_with(PREFIX));
+            if is_command && Options::recorded(&line).any(|system| system == name) {
+                *unset = Some(programs::ORDERED.to_owned());
+            } else {
+                name = Options::name_with_default(&name);
+            }
+        }
+
         let bundled = self.bundled.unwrap_or_else(|| vec![programs::FOLDER.to_owned()]);
         Target {
-            name: self.name,
+            name,
             system: Box::new(|_| programs::system(options?)),
             bundled: Some(bundled),
             seeds: None,

@@ -150,6 +150,16 @@ fn next_storm(test: &str) -> String {
     }
 }
 
+/// Starts this program for one replay.
+pub(super) fn replay_apart(record: &Path) -> std::io::Result<std::process::Output> {
+    let mut replay = Command::new(std::env::current_exe()?);
+    replay
+        .args(&crate::cli::program::program().prefix)
+        .args(["replay", "--json"])
+        .arg(record)
+        .output()
+}
+
 /// Starts this program for one storm of one test, and passes its output on.
 #[track_caller]
 fn run_apart(name: &str, arguments: &[String]) {

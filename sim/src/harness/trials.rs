@@ -26,6 +26,7 @@ use crate::cli::results::{Results, describe_account};
 use crate::cli::run::{self, number};
 use crate::cli::smoke::{SmokeFailure, smoke_run};
 use crate::cli::{failures, summary};
+use crate::programs::Options;
 use crate::run::account::Account;
 use crate::scenario::Source;
 use crate::scenario::error::read_file;
@@ -43,6 +44,9 @@ const RETRY_EVENTS: u64 = 50_000;
 
 /// The exit code of a test runner after a failure.
 const FAILED: u8 = 101;
+
+const NO_LONGER_OPEN: &str =
+    "found a run that passes, expected a failure: set the record's status to Fixed";
 
 /// The account of all scenarios so far.
 static ACCOUNT: Mutex<Option<Account>> = Mutex::new(None);
@@ -81,7 +85,9 @@ pub(super) fn main(command: &'static str, seeds: Option<Range<u64>>, arguments: 
     let account = ACCOUNT.lock().unwrap_or_else(PoisonError::into_inner).take();
     warn(
         account
-            .map(|account| describe_account(&account.judged, &account.excused))
+            .map(|account| {
+                describe_account(&account.judged, &account.excused, &account.declined_calls)
+            })
             .unwrap_or_default(),
     );
     squall_ctl::terminal::err(format_args!(
@@ -342,7 +348,30 @@ fn recorded(judged: &Judged, cause: &Cause, shrink: u32, again: &str) -> String 
 /// that names no system, or cannot be read, fails in each of them.
 fn other_system(record: &Path) -> Option<String> {
     let (theirs, _) = record::split_system(&read_file(record).ok()?)?;
-    (Some(&theirs) != program().name.as_ref()).then_some(theirs)
+    let ours = program().name.as_ref()?;
+    (theirs != *ours && Options::name_with_default(&theirs) != *ours).then_some(theirs)
+}
+
+/// Replays a record of programs with an earlier default file system, if it is one. A process has
+/// only one system, so another one does that.
+fn regression_apart(path: &Path) -> Result<Option<Completion>, Failed> {
+    let text = read_file(path)?;
+    let theirs = record::split_system(&text).map(|(theirs, _)| theirs);
+    if theirs.is_none() || theirs == program().name {
+        return Ok(None);
+    }
+
+    let record = Record::parse_of(theirs.as_deref(), &path.display().to_string(), &text)?;
+    let output = super::target::replay_apart(path)?;
+    let [said, json] = [&output.stderr, &output.stdout].map(|it| String::from_utf8_lossy(it));
+    match (output.status.success(), matches!(record.status, Status::Open(_))) {
+        (true, false) => Ok(Some(Completion::Completed)),
+        (true, true) => Err(NO_LONGER_OPEN.into()),
+        (false, true) if json.contains(&format!("{:?}", record.property)) => {
+            Ok(Some(Completion::Completed))
+        }
+        (false, _) => Err(format!("{said}  again: {}", replay_command(path)).into()),
+    }
 }
 
 /// A record must pass, unless a person has marked it as open. Then it must fail as recorded. If its
@@ -362,6 +391,10 @@ fn regression(path: &Path, events: u64, shrink: u32) -> Result<Completion, Faile
             ),
         );
         return Ok(Completion::ignored());
+    }
+
+    if let Some(completion) = regression_apart(path)? {
+        return Ok(completion);
     }
 
     let record = program().record(path)?;
@@ -398,10 +431,7 @@ fn regression(path: &Path, events: u64, shrink: u32) -> Result<Completion, Faile
         }
         Some(_) => note(path, &format!("{tried}; the last one fails, so it is still open")),
         None if is_open && judged.failure.is_none() => {
-            return Err(
-                "found a run that passes, expected a failure: set the record's status to Fixed"
-                    .into(),
-            );
+            return Err(NO_LONGER_OPEN.into());
         }
         None if tries > 0 => note(path, &format!("{tried}; the failure has not come back")),
         None => {}

@@ -16,6 +16,8 @@ pub(super) struct ClientRecords {
     worked: BTreeSet<u8>,
     /// True once a client has received data, or has printed a success.
     pub has_answer: bool,
+    /// True once a node has received data from a client.
+    pub has_reached_node: bool,
 }
 
 #[derive(Clone, Default)]

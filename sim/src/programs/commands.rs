@@ -1,12 +1,13 @@
 //! The command lines of programs with their placeholders, and the files of a new disk. Both are
 //! checked before anything runs.
 
+use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
 use squall_core::disk::Disk;
-use squall_core::disk::tree::FileSystem;
-use squall_linux::{Command, HOME, address_of, first_folders, name_of};
+use squall_core::disk::mount::Model;
+use squall_linux::{Command, HOME, address_of, interpreter_in, name_of};
 
 use super::Options;
 use crate::scenario::error::suggest;
@@ -31,7 +32,12 @@ pub(super) struct Seat {
 }
 
 /// A command with placeholders.
-pub(super) struct Template(Command);
+#[derive(Clone)]
+pub(super) struct Template {
+    command: Command,
+    /// The name of its executable or script.
+    pub name: String,
+}
 
 impl Seat {
     fn values(self, placeholder: &str) -> Vec<String> {
@@ -59,7 +65,7 @@ impl Seat {
     /// joined by commas.
     fn fill(self, word: &str) -> Vec<String> {
         let mut filled = word.to_owned();
-        for placeholder in placeholders(word) {
+        for placeholder in placeholders(word).filter(|it| is_known(it)) {
             let (values, braced) =
                 (self.values(placeholder.trim_end_matches(',')), format!("{{{placeholder}}}"));
             if word == braced && !placeholder.ends_with(',') {
@@ -79,15 +85,24 @@ fn placeholders(word: &str) -> impl Iterator<Item = &str> {
     word.split('{').skip(1).filter_map(|rest| Some(rest.split_once('}')?.0)).filter(is_name)
 }
 
+fn known() -> impl Iterator<Item = &'static str> {
+    OF_CLUSTERS.into_iter().chain(OTHERS)
+}
+
+fn is_known(placeholder: &str) -> bool {
+    known().any(|name| name == placeholder.trim_end_matches(','))
+}
+
 impl Template {
     pub fn new(line: &str, options: &Options) -> Result<Self, String> {
         let refuse = |why: &str| format!("`{line}`: {why}");
         let mut arguments =
             shlex::split(line).ok_or_else(|| refuse("found an open quote, expected its end"))?;
-        let known = || OF_CLUSTERS.into_iter().chain(OTHERS);
-        if let Some(found) =
-            placeholders(line).find(|found| known().all(|name| name != found.trim_end_matches(',')))
-        {
+
+        // A shell's `${name}` is no mistake.
+        let is_unknown =
+            |found: &&str| !is_known(found) && !line.contains(&format!("${{{found}}}"));
+        if let Some(found) = placeholders(line).find(is_unknown) {
             return Err(refuse(&format!(
                 "found {{{found}}}, expected one of {}{}",
                 Vec::from_iter(known()).join(", "),
@@ -100,7 +115,8 @@ impl Template {
             .find(|word| ["|", "&", "&&", ";", "<", ">", ">>", "2>&1"].contains(&word.as_str()))
         {
             return Err(refuse(&format!(
-                "found `{found}`, expected one program with its arguments, because no shell runs it"
+                "found `{found}`, expected one program with its arguments, because no shell runs \
+                 it; `sh -c '...'` starts one"
             )));
         }
 
@@ -109,21 +125,15 @@ impl Template {
             .take_while(|word| word.split_once('=').is_some_and(|(name, _)| !name.contains('/')))
             .count();
         let environment = arguments.drain(..variables).collect();
-        let path =
+        let script =
             executable(arguments.first().map_or("", String::as_str)).map_err(|why| refuse(&why))?;
-        let real = path.canonicalize().unwrap_or_else(|_| path.clone());
-
-        // An interpreter in `bin` has its libraries beside that folder, and finds them by its own
-        // path.
-        let prefixes = [&path, &real]
-            .map(|it| it.parent().filter(|bin| bin.ends_with("bin")).and_then(Path::parent));
-        let mut shared = vec![text(&path), text(&real)];
-        shared.extend(
-            prefixes
-                .iter()
-                .flatten()
-                .flat_map(|prefix| ["bin", "lib", "pyvenv.cfg"].map(|it| text(&prefix.join(it)))),
-        );
+        let (name, mut shared) =
+            (text(Path::new(script.file_name().unwrap_or_default())), files_of(&script));
+        arguments[0] = text(&script);
+        if let Some(interpreter) = interpreter_of(&script).map_err(|why| refuse(&why))? {
+            shared.extend(files_of(Path::new(&interpreter[0])));
+            arguments.splice(..0, interpreter);
+        }
 
         for folder in &options.share {
             shared.push(text(
@@ -133,19 +143,13 @@ impl Template {
             ));
         }
 
-        arguments[0] = text(&path);
-        let command = Command { path: text(&path), arguments, environment, shared };
-        squall_linux::probe(&command).map_err(|why| format!("`{line}` {why}"))?;
-        Ok(Self(command))
-    }
-
-    /// The name of its executable.
-    pub fn name(&self) -> &str {
-        self.0.path.rsplit('/').next().unwrap_or_default()
+        let command = Command { path: arguments[0].clone(), arguments, environment, shared };
+        command.probe().map_err(|why| format!("`{line}` {why}"))?;
+        Ok(Self { command, name })
     }
 
     pub fn knows_other_nodes(&self) -> bool {
-        let words = self.0.arguments.iter().chain(&self.0.environment);
+        let words = self.command.arguments.iter().chain(&self.command.environment);
         words
             .flat_map(|word| placeholders(word))
             .any(|name| OF_CLUSTERS.contains(&name.trim_end_matches(',')))
@@ -154,15 +158,46 @@ impl Template {
     pub fn fill(&self, seat: Seat) -> Command {
         let fill = |words: &[String]| words.iter().flat_map(|word| seat.fill(word)).collect();
         Command {
-            arguments: fill(&self.0.arguments),
-            environment: fill(&self.0.environment),
-            ..self.0.clone()
+            arguments: fill(&self.command.arguments),
+            environment: fill(&self.command.environment),
+            ..self.command.clone()
         }
     }
 }
 
 fn text(path: &Path) -> String {
     path.display().to_string()
+}
+
+/// The real files that an executable may read. An interpreter in `bin` has its libraries beside
+/// that folder, and finds them by its own path.
+fn files_of(path: &Path) -> Vec<String> {
+    let paths = [path.to_owned(), path.canonicalize().unwrap_or_else(|_| path.to_owned())];
+    let prefixes =
+        paths.iter().filter_map(|it| it.parent().filter(|bin| bin.ends_with("bin"))?.parent());
+    let beside =
+        prefixes.flat_map(|prefix| ["bin", "lib", "conf", "pyvenv.cfg"].map(|it| prefix.join(it)));
+    paths.iter().cloned().chain(beside).map(|path| text(&path)).collect()
+}
+
+/// The words of the line `#!`, if the file is a script.
+fn interpreter_of(script: &Path) -> Result<Option<Vec<String>>, String> {
+    let mut head = Vec::new();
+    // An executable need not be readable.
+    let _ = std::fs::File::open(script).and_then(|file| file.take(256).read_to_end(&mut head));
+    let (Some(words), script) = (interpreter_in(&head), script.display()) else { return Ok(None) };
+    if words.iter().any(|word| word.ends_with('\r')) {
+        return Err(format!(
+            "{script}:1: found a line that ends with CR LF, expected LF, as Linux does"
+        ));
+    }
+    if !words[0].starts_with('/') || !Path::new(&words[0]).is_file() {
+        return Err(format!(
+            "{script}:1: found no interpreter {:?}, expected its absolute path",
+            words[0]
+        ));
+    }
+    Ok(Some(words))
 }
 
 /// Finds an executable as a shell does.
@@ -178,27 +213,21 @@ fn executable(name: &str) -> Result<PathBuf, String> {
     };
 
     let found = found.and_then(|path| std::path::absolute(path).ok());
-    let path = found.ok_or_else(|| {
+    found.ok_or_else(|| {
         format!(
             "found no file {name:?}{place}, expected an executable, such as ./target/debug/NAME"
         )
-    })?;
-    let mut magic = [0; 2];
-    match std::fs::File::open(&path)
-        .and_then(|mut file| std::io::Read::read_exact(&mut file, &mut magic))
-    {
-        Ok(()) if &magic == b"#!" => Err(format!(
-            "found the script {}, expected a compiled executable; name the real interpreter, and \
-             pass a script with --file",
-            path.display()
-        )),
-        _ => Ok(path),
-    }
+    })
 }
 
 /// The disk with which each program begins.
-pub(super) fn first_disk(options: &Options) -> Result<Disk, String> {
-    let mut files = Vec::from_iter(first_folders().map(|folder| (folder, Bytes::new())));
+pub(super) fn first_disk(
+    options: &Options,
+    templates: &[&[Template]],
+    model: Model,
+) -> Result<Disk, String> {
+    let folders = templates.concat().into_iter().flat_map(|it| it.command.first_folders());
+    let mut files = Vec::from_iter(folders.map(|folder| (folder, Bytes::new())));
     for file in &options.file {
         let (from, to) = file.split_once('=').unwrap_or((file, file));
         let mut place = PathBuf::from(if to.starts_with('/') { "/" } else { HOME });
@@ -211,12 +240,7 @@ pub(super) fn first_disk(options: &Options) -> Result<Disk, String> {
 
     files.sort();
     files.dedup();
-    let file_system = match options.file_system.as_str() {
-        "posix" => FileSystem::Posix,
-        "journaled" => FileSystem::Journaled,
-        _ => FileSystem::Ordered,
-    };
-    Disk::with_tree(file_system, &files)
+    Disk::mounted(model, &files)
         .map_err(|_| "--file: found two files for one path, expected one".to_owned())
 }
 

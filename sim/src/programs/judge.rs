@@ -10,13 +10,14 @@ use squall_checkers::violation::{Evidence, Property, Violation};
 use squall_core::fault_model::Excuse;
 use squall_core::system::{Described as _, Judging, Sight};
 use squall_core::world::{DropReason, Observer, WorldEvent};
-use squall_linux::{Exit, Machine, Report, Request, Segment, request_in};
+use squall_linux::{Ending, Exit, Machine, Report, Request, request_in};
 use squall_raft::observation::RoleKind;
 use squall_raft::process::{DiskOp, Label as _};
 use squall_raft::types::NodeId;
 
 use super::clients::{ClientRecords, LastWords};
 use super::history::{self, History};
+use super::hosts::Chore;
 use super::system::Programs;
 use super::uncaught::{self, Uncaught, without_colours};
 use crate::cli::{UNSUPPORTED, USAGE};
@@ -40,7 +41,7 @@ const CRASHES: [i32; 3] = [7, 8, 11];
 /// A server that waits for nothing but its disk counts as recovered after this many operations.
 const RECOVERY_OPERATIONS_MAX: u64 = 12;
 
-/// A node, and the number of a process on it. That of a server is 0.
+/// A node, and the number of a client on it. That of a server is 0.
 type Who = (u64, u8);
 
 #[derive(Clone)]
@@ -49,11 +50,8 @@ pub(super) struct Judge {
     programs: Programs,
     pub history: History,
     processes: BTreeMap<Who, Process>,
-    /// The nodes without power. All others refuse segments while their server is down.
-    dark: BTreeSet<NodeId>,
-    /// Work for the hooks: such refusals, and the clients that have ended, each with its failures
-    /// in a row.
-    pub refusals: Vec<(NodeId, NodeId, Segment)>,
+    /// Work for the hooks. The clients that have ended come with their failures in a row.
+    pub chores: Vec<(NodeId, Chore)>,
     pub ended_clients: Vec<(u8, u32)>,
     pub clients: ClientRecords,
     /// The last sign of progress other than an operation, and whether such signs are expected.
@@ -65,6 +63,8 @@ pub(super) struct Judge {
     pub reports_progress: bool,
     /// The classes of excused exceptions that are no errors of a connection.
     pub unusual_errors: BTreeSet<String>,
+    /// The optional calls that have failed.
+    pub declined: BTreeSet<String>,
     /// The last client that has failed, and the addresses of the servers. They may explain a lack
     /// of progress.
     pub last_failure: Option<LastWords>,
@@ -90,7 +90,7 @@ struct Process {
 
 impl Judge {
     pub fn new(programs: Programs, sight: Sight) -> Self {
-        let (history, processes, dark, refusals, ended_clients, last_failure, listeners) =
+        let (history, processes, declined, chores, ended_clients, last_failure, listeners) =
             Default::default();
         let expects_progress = programs.spec.options.model.is_some();
         Self {
@@ -98,8 +98,8 @@ impl Judge {
             programs,
             history,
             processes,
-            dark,
-            refusals,
+            declined,
+            chores,
             ended_clients,
             progress_ns: 0,
             expects_progress,
@@ -120,8 +120,8 @@ impl Judge {
 
     fn name(&self, (node, client): Who) -> String {
         match client {
-            0 => format!("{} on n{node}", self.programs.spec.server(node).name()),
-            _ => format!("{} as client {client}", self.programs.spec.client(client).name()),
+            0 => format!("{} on n{node}", self.programs.spec.server(node).name),
+            _ => format!("{} as client {client}", self.programs.spec.client(client).name),
         }
     }
 
@@ -135,6 +135,19 @@ impl Judge {
     fn refuse(&mut self, who: Who, code: u8, what: &str) {
         self.programs.notes().refusal.get_or_insert((code, format!("{} {what}", self.name(who))));
         self.fail(who, "support", Property::GaveUp, what);
+    }
+
+    /// Ends the command at something that the simulated Linux lacks.
+    pub fn cannot_simulate(&mut self, who: Who, exit: &Exit) {
+        let lines =
+            self.process(who).lines.iter().map(|line| format!("\n  it printed: {}", line.what));
+        let (lines, advice) =
+            (String::from_iter(lines), "use a setting of the program that avoids it");
+        self.refuse(
+            who,
+            UNSUPPORTED,
+            &format!("{exit}{lines}\n  next: {advice}; sim/docs/linux.md has all limits"),
+        );
     }
 
     /// The last lines of the first server and the first client, which may explain why nothing
@@ -242,6 +255,9 @@ impl Judge {
             self.clients.succeeded(who.1);
         }
 
+        // A client that only sends has no other answer.
+        self.clients.has_answer |= word == "progress" && self.clients.has_reached_node;
+
         match (word, rest) {
             ("fail" | "fail:", why) => {
                 self.fail(who, "output", Property::StateMachineSafety, &format!("fails: {why}"))
@@ -273,7 +289,8 @@ impl Judge {
         }
     }
 
-    fn ended(&mut self, who @ (node, client): Who, exit: &Exit, missed: &[String], at_ns: u64) {
+    fn ended(&mut self, who @ (node, client): Who, ending: &Ending, at_ns: u64) {
+        let Ending { exit, missed, children, .. } = ending;
         let may_end = self.process(who).may_end;
         let error = if let Exit::Code(code) = exit {
             self.process(who).reader.exited(*code, at_ns)
@@ -293,19 +310,23 @@ impl Judge {
             .or(self.processes[&who].error.as_ref())
             .filter(|error| client > 0 && !error.is_assertion());
         self.unusual_errors.extend(last_error.and_then(Uncaught::unusual_class).map(str::to_owned));
-        let what = what + &hint_at_files(missed);
+        let what = what + &hint_at_files(missed) + &hint_at_children(exit, children);
 
         let has_crashed = matches!(exit, Exit::Signal(signal) if CRASHES.contains(signal))
             || error.as_ref().is_some_and(Uncaught::is_memory_fault);
         let (has_panicked, options) =
             (self.process(who).error.is_some(), &self.programs.spec.options);
         let excuse = match exit {
-            Exit::Unsupported(what) => return self.refuse(who, UNSUPPORTED, what),
+            Exit::Unsupported(_) => return self.cannot_simulate(who, exit),
             _ if has_crashed => Err(()),
             _ if may_end => Ok((error.is_some() || *exit == Exit::Signal(SIGABRT))
                 .then_some(Excuse::FailedShutdown)),
             _ if client == 0 && self.sight.has_disk_failed(node) => {
                 Ok(Some(Excuse::HaltAfterDiskFault))
+            }
+            // A server that was started in the background would never be tested.
+            Exit::Code(0) if client == 0 && !children.is_empty() && !self.reports_progress => {
+                Err(())
             }
             Exit::Code(0) if self.clients.lacks_response(client) => Ok(Some(Excuse::ClientError)),
             Exit::Code(0) if client > 0 || options.client.is_empty() => {
@@ -346,6 +367,12 @@ fn hint_at_files(missed: &[String]) -> String {
         .unwrap_or_default()
 }
 
+fn hint_at_children(exit: &Exit, children: &[String]) -> String {
+    let child = children.first().filter(|_| *exit == Exit::Code(0));
+    let hint = "ends with it; keep a server in the foreground, or end a script with `wait`";
+    child.map(|child| format!("\n  {child} {hint}")).unwrap_or_default()
+}
+
 /// The name of a mark for as long as this process lives, unless there are too many.
 fn kept(name: &str) -> Option<&'static str> {
     static NAMES: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
@@ -371,15 +398,22 @@ impl Observer<Machine> for Judge {
         if let WorldEvent::Delivered { message, .. } = event
             && Machine::payload_bytes(message) > 0
         {
+            self.clients.has_reached_node |= message.is_from_client();
             message.client().into_iter().for_each(|client| self.clients.received(client, at_ns));
         }
 
         match event {
             WorldEvent::Observed { node: NodeId(node), observation } => match observation {
-                Report::Line(process, line) => self.printed((node, *process), line, at_ns, number),
-                Report::Ended(process, exit, missed) => {
-                    self.ended((node, *process), exit, missed, at_ns)
+                Report::Line(client, _, line) => self.printed((node, *client), line, at_ns, number),
+                Report::Ended(client, ending) => {
+                    if *client == 0 {
+                        self.chores
+                            .push((NodeId(node), Chore::Exited(ending.remains.clone().into())));
+                    }
+                    self.ended((node, *client), ending, at_ns);
                 }
+                Report::Declined(_, call) => _ = self.declined.insert(call.clone()),
+                Report::Child(..) => {}
                 Report::Listens(_, address) => _ = self.listeners.insert(*address),
                 Report::Idle => self.came_up(node),
                 Report::Role(role, term) => {
@@ -396,21 +430,16 @@ impl Observer<Machine> for Judge {
                     self.sight.became(node, self.last_term, *role);
                 }
             },
-            WorldEvent::Booted { node, .. } => {
-                self.dark.remove(&node);
-                self.processes.remove(&(node.0, 0));
-            }
-            WorldEvent::PowerLost { node, .. } => _ = self.dark.insert(node),
+            WorldEvent::Booted { node, .. } => drop(self.processes.remove(&(node.0, 0))),
+            WorldEvent::DiskStarted { node, .. } => self.chores.push((node, Chore::Disk)),
             WorldEvent::RequestDelivered { to, request: Request::Stop, .. } => {
                 self.process((to.0, 0)).may_end = true
             }
             WorldEvent::RequestDelivered { to, request: Request::Start(client, _), .. } => {
                 drop(self.processes.remove(&(to.0, *client)))
             }
-            WorldEvent::Dropped { from, to, message, why: DropReason::Down, .. }
-                if !self.dark.contains(&to) =>
-            {
-                self.refusals.extend(message.refusal().map(|reset| (to, from, reset)));
+            WorldEvent::Dropped { to, message, why: DropReason::Down, .. } => {
+                self.chores.push((to, Chore::Segment(message.clone())));
             }
             WorldEvent::Sent { from, message, .. } if message.label().kind == "data" => {
                 self.sight.happened(Event::Sent, from.0)

@@ -12,6 +12,8 @@ mod commands;
 #[cfg(programs)]
 mod history;
 #[cfg(programs)]
+mod hosts;
+#[cfg(programs)]
 mod judge;
 mod options;
 #[cfg(programs)]
@@ -21,10 +23,10 @@ mod target;
 #[cfg(programs)]
 mod uncaught;
 
-pub(crate) use self::options::Options;
+pub(crate) use self::options::{LINUX, ORDERED, Options};
 #[cfg(programs)]
 pub(crate) use self::target::system;
-use crate::run::account::Account;
+use crate::run::account::{Account, Counts};
 use crate::scenario::Source;
 
 /// The beginning of the names of [`scenarios`].
@@ -88,6 +90,13 @@ pub(crate) fn smoke(nodes: u64, clients: u64) -> Source {
 pub(crate) fn smoke_named(name: &str) -> Option<Source> {
     let (nodes, clients) = name.strip_prefix(SMOKE)?.split_once('-')?;
     Some(smoke(nodes.parse().ok()?, clients.parse().ok()?))
+}
+
+/// Names the optional calls that have failed, if any have.
+pub(crate) fn describe_declined(calls: &Counts) -> Option<String> {
+    let names = Vec::from_iter(calls.keys().map(String::as_str)).join(", ");
+    (!calls.is_empty())
+        .then(|| format!("optional calls that failed as on an older kernel: {names}"))
 }
 
 /// Returns whether any program of a run has reported a success.

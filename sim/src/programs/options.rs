@@ -5,9 +5,17 @@ use std::ffi::OsString;
 use std::path::Path;
 
 use clap::{CommandFactory as _, Parser};
+use squall_core::disk::mount::Model;
+use squall_core::disk::tree::FileSystem;
 
 use crate::scenario::error::read_file;
 use crate::seeds::record::split_system;
+
+const FILE_SYSTEM: &str = "--file-system";
+
+/// The default file system, and that of a record which names none.
+pub(crate) const LINUX: &str = "linux";
+pub(crate) const ORDERED: &str = "ordered";
 
 #[derive(Clone, Debug, Parser)]
 #[
@@ -60,17 +68,11 @@ pub(crate) struct Options {
     /// Let programs read this real folder, such as one with libraries. May be repeated.
     #[arg(long, value_name = "DIR", requires = "node")]
     pub share: Vec<String>,
-    /// The promises of the file system about a power loss, from the weakest to the strongest.
-    #[
-        arg(
-            long,
-            value_name = "KIND",
-            default_value = "ordered",
-            requires = "node",
-            value_parser = ["posix", "ordered", "journaled"]
-        )
-    ]
-    pub file_system: String,
+    /// The promises of the file system about a power loss [default: linux, which does what ext4 or
+    /// XFS can do].
+    #[arg(long, value_name = "KIND", requires = "node")]
+    #[arg(value_parser = [LINUX, "posix", ORDERED, "journaled"])]
+    pub file_system: Option<String>,
     /// Restart a node that exits with this code, instead of failing the run. May be repeated.
     #[arg(long, value_name = "CODE", requires = "node")]
     pub may_exit: Vec<u8>,
@@ -94,6 +96,30 @@ pub(crate) struct Options {
 }
 
 impl Options {
+    pub fn disk_model(&self) -> Model {
+        Model::Abstract(match self.file_system.as_deref() {
+            Some("posix") => FileSystem::Posix,
+            Some(ORDERED) => FileSystem::Ordered,
+            Some("journaled") => FileSystem::Journaled,
+            _ => return Model::Linux { salt: 0 },
+        })
+    }
+
+    /// Adds a file system to the words of options that name none.
+    pub fn with_file_system(mut words: Vec<String>, kind: &str) -> Vec<String> {
+        if words.iter().all(|word| word != FILE_SYSTEM) {
+            words.extend([FILE_SYSTEM, kind].map(str::to_owned));
+        }
+        words
+    }
+
+    /// The name in the records of a test target that has the default file system. Earlier releases
+    /// had another default, and wrote only the target's name.
+    #[cfg(feature = "harness")]
+    pub fn name_with_default(target: &str) -> String {
+        format!("{target} {FILE_SYSTEM} {LINUX}")
+    }
+
     /// Takes the words of these options out of a command line, if it names a program or a record of
     /// one.
     pub fn take_words(line: &mut Vec<OsString>, has_record: bool) -> Vec<String> {
@@ -131,15 +157,13 @@ impl Options {
         shlex::try_join(words.iter().map(String::as_str)).unwrap_or_default()
     }
 
-    /// That text, if a command line names a record of programs.
-    pub fn recorded(line: &[OsString]) -> Option<String> {
+    /// The systems of the records that a command line names.
+    pub fn recorded(line: &[OsString]) -> impl Iterator<Item = String> {
         let files = line
             .iter()
             .map(Path::new)
             .filter(|path| path.extension().is_some_and(|it| it == "ron") && path.is_file());
-        files
-            .filter_map(|path| Some(split_system(&read_file(path).ok()?)?.0))
-            .find(|name| name.starts_with("--"))
+        files.filter_map(|path| Some(split_system(&read_file(path).ok()?)?.0))
     }
 }
 

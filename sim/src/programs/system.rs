@@ -10,6 +10,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use squall_checkers::model::kv::{Input, Kv, Output};
 use squall_checkers::violation::{Property, Violation};
 use squall_core::disk::Disk;
+use squall_core::disk::mount::{Note, TICK_NS};
 use squall_core::network::LinkWeather;
 use squall_core::run::account::{Account, NO_ANSWER};
 use squall_core::run::clients::{ClientContext, Totals};
@@ -27,6 +28,7 @@ use squall_raft::types::NodeId;
 
 use super::clients::LastWords;
 use super::commands::{Seat, Template};
+use super::hosts::{self, Hosts};
 use super::judge::Judge;
 use super::{ANSWERS, IDLE_CLIENT, Options, SIGNS_OF_PROGRESS, SMOKE};
 use crate::How;
@@ -47,10 +49,13 @@ const TALKING_NS: u64 = SETTLE_NS_MIN / 2;
 /// The time before a client starts, at first and after its end.
 const CLIENT_DELAY_NS: u64 = Nanos::ms(100).0;
 
-/// The kind of alarm that starts a client.
+/// The kinds of alarms.
 const START_CLIENT: u8 = FIRST_ALARM;
+const WRITE_BACK: u8 = FIRST_ALARM + 1;
+pub(super) const RETRANSMIT: u8 = FIRST_ALARM + 2;
 
 /// The checked options.
+#[derive(Clone)]
 pub(super) struct Spec {
     pub options: Options,
     pub servers: Vec<Template>,
@@ -77,6 +82,7 @@ pub(super) struct Programs {
 #[derive(Clone)]
 pub(super) struct Operator {
     programs: Programs,
+    hosts: Hosts,
     clients: u8,
     client_starts: u64,
     /// By node, from its first start on: the sum of the jumps of its wall clock.
@@ -154,6 +160,7 @@ impl System for Programs {
         Ok(Setup {
             hooks: Operator {
                 programs: self.clone(),
+                hosts: Hosts::default(),
                 clients: u8::try_from(count).unwrap_or_default(),
                 client_starts: 0,
                 jumps_ns: BTreeMap::new(),
@@ -210,6 +217,7 @@ impl System for Programs {
         let Options { client: commands, model, .. } = &self.spec.options;
         account.count(ANSWERS, judge.history.answers());
         account.count(SIGNS_OF_PROGRESS, judge.signs);
+        account.declined_calls.extend(judge.declined.iter().map(|call| (call.clone(), 1)));
         account.count("printed terms", judge.leaders.len() as u64);
         account.excused.extend(
             judge.unusual_errors.iter().map(|class| (format!("client_error ({class})"), 1)),
@@ -256,8 +264,11 @@ impl Operator {
             start: 0,
             seed: mix(plan.seed, node.0, 0, 0, 0) >> 33,
         };
-        let listing = cx.with_disk(node, Disk::inodes).unwrap_or_default();
+        cx.tell_disk(node, Note::Evict);
+        let (listing, remains) =
+            (cx.with_disk(node, Disk::listing).unwrap_or_default(), self.hosts.take(cx, node));
         cx.reconfigure(node, |config| {
+            config.remains = remains.unwrap_or_default();
             (config.command, config.listing) = (Some(spec.server(node.0).fill(seat)), listing);
             config.wall_ns = (spec.options.date + now_ns).saturating_add_signed(jumps_ns);
             config.stormy_ns = plan.safety.0.saturating_sub(now_ns);
@@ -276,19 +287,14 @@ impl Operator {
     }
 
     /// Connections live in the simulated kernels, so the arena cannot end them.
-    fn end_connections(cx: &mut Context<'_, Programs>, action: ArenaAction) {
+    fn end_connections(&mut self, cx: &mut Context<'_, Programs>, action: ArenaAction) {
         match action {
-            ArenaAction::Kill(node) => {
-                let farewells =
-                    cx.with_process(NodeId(node), Machine::farewells).unwrap_or_default();
-                farewells
-                    .into_iter()
-                    .for_each(|(to, segment)| cx.send_for(NodeId(node), to, segment));
-            }
+            ArenaAction::Kill(node) => self.hosts.crash(cx, NodeId(node), false),
+            ArenaAction::PowerLoss(node) => self.hosts.crash(cx, NodeId(node), true),
             ArenaAction::Reset(one, other) => [(one, other), (other, one)]
                 .into_iter()
                 .for_each(|(at, with)| cx.request(NodeId(at), Request::Reset(with))),
-            ArenaAction::PowerLoss(_) | ArenaAction::Other => {}
+            ArenaAction::Other => {}
         }
     }
 
@@ -399,22 +405,30 @@ fn no_progress(judge: &Judge, what: &str, failure: Option<&LastWords>) -> Box<Vi
 
 impl Hooks<Programs> for Operator {
     fn is_due(&self, judge: &Judge, _: u64, _: u64) -> bool {
-        !judge.refusals.is_empty() || !judge.ended_clients.is_empty()
+        !judge.chores.is_empty() || !judge.ended_clients.is_empty()
     }
 
     fn notice(&mut self, cx: &mut Context<'_, Programs>, notice: Notice<'_, Programs>) {
         match notice {
-            Notice::Began => (1..=self.clients)
-                .for_each(|number| cx.wake(CLIENT_DELAY_NS, START_CLIENT, number.into())),
+            Notice::Began => {
+                (1..=self.clients)
+                    .for_each(|number| cx.wake(CLIENT_DELAY_NS, START_CLIENT, number.into()));
+                cx.wake(TICK_NS, WRITE_BACK, 0);
+            }
+            Notice::Alarm(WRITE_BACK, _) => {
+                hosts::tick(cx);
+                cx.wake(cx.now_ns() + TICK_NS, WRITE_BACK, 0);
+            }
+            Notice::Alarm(RETRANSMIT, node) => self.hosts.advance(cx, NodeId(node.into()), None),
             Notice::Alarm(_, number) => self.start_client(cx, number.to_le_bytes()[0]),
             Notice::Starts(node) if cx.is_down(node) => self.prepare_server(cx, node),
-            Notice::ArenaActs(action) => Self::end_connections(cx, action),
+            Notice::ArenaActs(action) => self.end_connections(cx, action),
             Notice::Inject(action) => self.inject(cx, action),
             Notice::Heals => self.healed_ns = cx.now_ns(),
             Notice::Stepped => {
-                std::mem::take(&mut cx.judge.refusals)
-                    .into_iter()
-                    .for_each(|(from, to, reset)| cx.send_for(from, to, reset));
+                for (node, chore) in std::mem::take(&mut cx.judge.chores) {
+                    self.hosts.work(cx, node, chore);
+                }
                 for (number, failures) in std::mem::take(&mut cx.judge.ended_clients) {
                     // A client that can never work would else start hundreds of times.
                     cx.wake(

@@ -3,6 +3,7 @@
 use std::sync::{Arc, Mutex};
 
 use squall_checkers::violation::Property;
+use squall_core::disk::mount::Model;
 use squall_core::run::record::course::Steering;
 use squall_core::runner::crashpoints::{Part, Walk};
 use squall_core::runner::probes::{Followed, Follower};
@@ -23,6 +24,9 @@ use crate::scenario::vocabulary::Vocabulary;
 use crate::scenario::{Mark, ScenarioError, Source};
 use crate::system::SystemKind;
 use crate::{How, Plan};
+
+/// The runs on the default disk after which a failure is blamed on a weaker one.
+const OTHER_DISKS: u64 = 12;
 
 struct Target {
     spec: Arc<Spec>,
@@ -50,7 +54,12 @@ pub(crate) fn system(options: Options) -> Result<Box<dyn AnySystem>, String> {
 
     Vocabulary { kinds: &[], marks: &[], events: &[], has_programs: true }.install();
     Ok(Box::new(Target {
-        spec: Arc::new(Spec { disk: first_disk(&options)?, options, servers, clients }),
+        spec: Arc::new(Spec {
+            disk: first_disk(&options, &[&servers, &clients], options.disk_model())?,
+            options,
+            servers,
+            clients,
+        }),
         nodes,
     }))
 }
@@ -63,7 +72,7 @@ impl Target {
 
 /// Ends this process if the programs cannot be judged. Other seeds would only say the same, and
 /// some would take long to.
-fn leave_if_refused(programs: &Programs, plan: &Plan) {
+fn leave_if_refused(programs: &Programs, plan: &Arc<Plan>) {
     static FIRST: Mutex<()> = Mutex::new(());
     let Some((code, why)) = programs.notes().refusal.take() else { return };
     let _first = FIRST.lock();
@@ -73,7 +82,7 @@ fn leave_if_refused(programs: &Programs, plan: &Plan) {
         shell::quoted(&plan.scenario),
         plan.seed
     ));
-    crate::cli::leave(code, &why)
+    crate::cli::leave(code, &why, plan)
 }
 
 impl AnySystem for Target {
@@ -147,6 +156,25 @@ impl AnySystem for Target {
         true
     }
 
+    fn remark_on(&self, plan: &Arc<Plan>) -> Option<String> {
+        let Spec { options, servers, clients, .. } = &*self.spec;
+        let kind = options.file_system.as_ref().filter(|kind| *kind != super::LINUX)?;
+        // Each of these runs equals the failing one until a disk loses something.
+        for salt in 0..OTHER_DISKS {
+            let disk = first_disk(options, &[servers, clients], Model::Linux { salt }).ok()?;
+            let programs = Programs {
+                spec: Spec { disk, ..(*self.spec).clone() }.into(),
+                notes: Arc::default(),
+            };
+            let ran = programs.judge(Arc::clone(plan), How::default(), &|_| ()).ok()?;
+            ran.judged.failure.is_none().then_some(())?;
+        }
+        Some(format!(
+            "this failure probably needs the weaker promises of `--file-system {kind}`: on ext4 or \
+             XFS (`linux`), the run passes with {OTHER_DISKS} draws of what the disks lose"
+        ))
+    }
+
     fn properties(&self, _: ArenaKind) -> (Vec<Property>, Vec<Property>) {
         let mut properties = SystemKind::Programs.row().properties;
         properties.retain(|property| {
@@ -166,7 +194,7 @@ impl AnySystem for Target {
         failed: &dyn Fn(&Ran),
     ) -> Result<Accounted, SettingsError> {
         let programs = self.programs();
-        let (ran, account) = programs.judge_with_account(
+        let (mut ran, account) = programs.judge_with_account(
             Arc::clone(&plan),
             How { apart: false, ..how },
             &|ran| {
@@ -175,6 +203,11 @@ impl AnySystem for Target {
             },
         )?;
         leave_if_refused(&programs, &plan);
+        if let Some((failure, declined)) =
+            ran.judged.failure.as_mut().zip(super::describe_declined(&account.declined_calls))
+        {
+            failure.message.extend(["\n  ", &declined]);
+        }
         Ok((Ran { own_marks: std::mem::take(&mut programs.notes().marks), ..ran }, account))
     }
 
@@ -242,9 +275,11 @@ impl AnySystem for Target {
         for (node, machine) in
             run.arena().nodes().filter_map(|node| Some((node, run.arena().process(node)?)))
         {
-            let name =
-                |client| if client == 0 { format!("n{node}") } else { format!("client {client}") };
-            stopped.extend(machine.release().into_iter().map(|(client, pid)| (name(client), pid)));
+            for (client, child, pid) in machine.release() {
+                let name =
+                    if client == 0 { format!("n{node}") } else { format!("client {client}") };
+                stopped.push((name + &child.map(|it| format!(" {it}")).unwrap_or_default(), pid));
+            }
         }
         wait(&stopped);
         Ok(())

@@ -17,6 +17,7 @@ use squall_raft::process::Process;
 use squall_raft::types::{LocalTime, NodeId};
 
 pub use self::kind::{ArenaKind, NotBuilt};
+use crate::disk::mount::Note;
 use crate::disk::{Disk, DiskFault, DiskWeather, FaultOutcome};
 use crate::entropy::Entropy;
 use crate::network::{LinkFaults, LinkWeather, Trap};
@@ -300,6 +301,10 @@ pub trait Arena<P: Process>: Sized {
     fn put_folder(&mut self, _node: NodeId, _folder: Disk) -> bool {
         false
     }
+
+    /// Passes a note to the disk of a program. This is no event of the trace.
+    #[doc(hidden)]
+    fn tell_disk(&mut self, _node: NodeId, _note: Note) {}
 
     /// Calls `look` with a node's disk; `None` if there is no such node.
     fn with_disk<R>(&self, node: NodeId, look: impl FnOnce(&Disk) -> R) -> Option<R>;

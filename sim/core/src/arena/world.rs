@@ -10,6 +10,7 @@ use squall_raft::process::Process;
 use squall_raft::types::{LocalTime, NodeId};
 
 use super::{Arena, Traffic};
+use crate::disk::mount::Note;
 use crate::disk::{Disk, DiskFault, DiskWeather, FaultOutcome};
 use crate::entropy::Entropy;
 use crate::network::{LinkFaults, LinkWeather, Trap};
@@ -205,6 +206,10 @@ impl<P: Process> Arena<P> for World<P> {
 
     fn put_folder(&mut self, node: NodeId, folder: Disk) -> bool {
         Self::put_folder(self, node, folder)
+    }
+
+    fn tell_disk(&mut self, node: NodeId, note: Note) {
+        Self::tell_disk(self, node, note);
     }
 
     fn with_disk<R>(&self, node: NodeId, look: impl FnOnce(&Disk) -> R) -> Option<R> {

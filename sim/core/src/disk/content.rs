@@ -131,6 +131,11 @@ impl Content {
         offset >= (self.pages.len() * PAGE + self.last.len()) as u64
     }
 
+    /// The memory that its bytes take.
+    pub(super) fn stored_bytes(&self) -> u64 {
+        (self.pages.iter().flatten().map(|page| page.len()).sum::<usize>() + self.last.len()) as u64
+    }
+
     /// The length without the zeros at the end.
     #[must_use]
     pub fn data_len(&self) -> u64 {

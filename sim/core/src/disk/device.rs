@@ -205,6 +205,10 @@ impl Device {
         self.disk = Disk { capacity_bytes: self.disk.capacity_bytes, ..folder };
     }
 
+    pub(crate) fn take_note(&mut self, note: super::mount::Note) {
+        self.disk.take_note(note);
+    }
+
     /// Ends a lasting fault. False if there is none with this number.
     pub(crate) fn relieve(&mut self, id: u32) -> bool {
         let ended = self.faults.end(id);

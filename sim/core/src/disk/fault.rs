@@ -11,6 +11,7 @@ use squall_raft::process::{DiskError, DiskOp, DiskReply, FileName};
 use squall_raft::store::format::SegmentId;
 
 use super::device::{Field, Issued};
+use super::journal::Chances;
 use super::tree::FileSystem;
 use super::{Disk, Draw};
 use crate::entropy::v1::{below, mix};
@@ -308,7 +309,7 @@ impl Disk {
     fn fail(&mut self, issued: &Issued, draw: &Draw<'_>) {
         match &issued.what {
             DiskOp::Sync { file } => self.forget(file, issued, draw),
-            DiskOp::SyncDir if self.tree.is_none() => self.folder.sync_failing(draw),
+            DiskOp::SyncDir if self.mount.is_none() => self.folder.sync_failing(draw),
             DiskOp::Write { .. } | DiskOp::WriteSync { .. } => {
                 self.write_in_part(&issued.what, issued, draw)
             }
@@ -318,7 +319,10 @@ impl Disk {
 
     /// Applies the effects of a failed sync to a file.
     fn forget(&mut self, file: &FileName, issued: &Issued, draw: &Draw<'_>) {
-        if self.tree.is_some_and(FileSystem::is_ordered) {
+        if let Some(salt) = self.journal_salt() {
+            return self.fail_with_journal(file, &Chances { kept_ppm: 250_000, salt, draw });
+        }
+        if self.abstract_model().is_some_and(FileSystem::is_ordered) {
             return;
         }
         let reverts = draw(issued.stamp, 0, Field::Reverts) & 1 == 1;
@@ -335,7 +339,7 @@ impl Disk {
             return;
         };
         // A program is told of a short write instead.
-        if self.tree.is_some() {
+        if self.mount.is_some() {
             return;
         }
         let kept = below(draw(issued.stamp, 0, Field::FailedWrite), bytes.len() as u64);

@@ -429,6 +429,10 @@ impl Edit {
 impl Disk {
     /// The total size of all files. A removed file frees its bytes.
     pub(super) fn used_bytes(&self) -> u64 {
+        if self.journal_salt().is_some() {
+            let inodes = self.folder.live.iter().map(|(_, id)| &self.mounted_inodes()[id.at()]);
+            return inodes.map(|inode| inode.cache.used_bytes()).sum();
+        }
         self.folder
             .live
             .iter()

@@ -25,7 +25,11 @@ pub mod device;
 mod directory;
 mod fault;
 mod file;
+mod journal;
+#[doc(hidden)]
+pub mod mount;
 mod order;
+mod page_cache;
 mod power;
 #[cfg(test)]
 mod tests;
@@ -36,19 +40,18 @@ pub(crate) mod words;
 
 use std::sync::Arc;
 
+pub use content::Content;
+use device::Field;
+pub use device::{Crash, DiskWeather};
+use directory::{Change, FileId, Folder};
+pub use fault::{DiskAnomaly, DiskFault, FaultOutcome, Kinds, SlipKind};
+use file::File;
+pub use power::{PowerLoss, WriteFate};
 use squall_raft::process::{DiskError, DiskOp, DiskReply, FileName};
+pub use volume::Volume;
 
 #[expect(deprecated, reason = "they stay for those who use them")]
 pub use crate::deprecated::{Dealt, Touch};
-pub use content::Content;
-pub use device::{Crash, DiskWeather};
-pub use fault::{DiskAnomaly, DiskFault, FaultOutcome, Kinds, SlipKind};
-pub use power::{PowerLoss, WriteFate};
-pub use volume::Volume;
-
-use device::Field;
-use directory::{Change, FileId, Folder};
-use file::File;
 
 /// The identity of an operation: its boot and its ordinal within that boot. Draws depend on it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -101,8 +104,8 @@ pub struct Disk {
     synced_from: u64,
     #[doc(hidden)]
     pub annex: annex::Annex,
-    /// Set if its names stand for nested folders.
-    tree: Option<tree::FileSystem>,
+    /// Set if a simulated Linux uses it. Its names then stand for nested folders.
+    mount: Option<Box<mount::Mount>>,
 }
 
 impl Disk {
@@ -119,11 +122,13 @@ impl Disk {
     /// Like [`Self::execute`], but moves the bytes of a write out of `op`. A clone would allocate a
     /// reference counter, and there is a write for each entry on each node.
     fn execute_taking(&mut self, op: &mut DiskOp, stamp: Stamp) -> Result<DiskReply, DiskError> {
-        if self.capacity_bytes.is_some() {
+        if self.capacity_bytes.is_some() && self.journal_salt().is_none() {
             self.check_room_for(op)?;
         }
-        if self.tree.is_some() && self.execute_in_tree(op, stamp)? {
-            return Ok(DiskReply::Done);
+        if self.mount.is_some()
+            && let Some(reply) = self.execute_mounted(op, stamp)?
+        {
+            return Ok(reply);
         }
 
         match op {
@@ -242,6 +247,7 @@ impl Disk {
     pub fn unsynced(&self) -> usize {
         self.folder.changes.len()
             + self.files.iter().flatten().map(|file| file.edits.len()).sum::<usize>()
+            + self.mounted_inodes().iter().filter(|it| it.cache.unsynced_bytes() > 0).count()
     }
 
     /// Returns whether a sync has promised a file's name, and no change of its content waits for
@@ -277,7 +283,7 @@ impl Disk {
         if self.folder.live.get(name).is_some() {
             return Err(DiskError::Exists);
         }
-        if !name.is_plain() && self.tree.is_none() {
+        if !name.is_plain() && self.mount.is_none() {
             return Err(DiskError::Io);
         }
         let free = (self.free_from..self.files.len())
@@ -288,13 +294,14 @@ impl Disk {
             self.files.push(None);
         }
         self.files[free] = Some(Arc::default());
+        self.mount.iter_mut().for_each(|mount| mount.created(free));
         self.folder.change(stamp, Change::Link { name: name.clone(), file: FileId::new(free) });
         Ok(())
     }
 
     fn rename(&mut self, from: &FileName, to: &FileName, stamp: Stamp) -> Result<(), DiskError> {
         let file = self.folder.live.get(from).ok_or(DiskError::NotFound)?;
-        if !to.is_plain() && self.tree.is_none() {
+        if !to.is_plain() && self.mount.is_none() {
             return Err(DiskError::Io);
         }
         if from != to {
@@ -315,8 +322,9 @@ impl Disk {
     fn collect(&mut self) {
         let mut is_named = vec![false; self.files.len()];
         self.folder.files().for_each(|id| is_named[id.at()] = true);
-        for (file, _) in self.files.iter_mut().zip(&is_named).filter(|(_, is_named)| !**is_named) {
-            *file = None;
+        for at in (0..self.files.len()).filter(|at| !is_named[*at]) {
+            self.files[at] = None;
+            self.mount.iter_mut().for_each(|mount| mount.inodes[at] = mount::Inode::default());
         }
         self.free_from = 0;
         // Pending changes and a separate promised version still refer to files that may become free

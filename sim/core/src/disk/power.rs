@@ -21,6 +21,7 @@ use super::content::Content;
 use super::device::Field;
 use super::directory::Folder;
 use super::file::{Edit, File, Hold, Pending};
+use super::journal::Chances;
 use super::tree::FileSystem;
 use super::{Disk, Draw, SECTOR, Stamp};
 use crate::entropy::v1::{below, chance_ppm, mix};
@@ -114,12 +115,16 @@ impl Disk {
     pub(super) fn lose_power(&mut self, style: u64, draw: &Draw<'_>) -> PowerLoss {
         let kept_ppm =
             usize::try_from(below(style, KEPT_PPM.len() as u64)).map_or(0, |at| KEPT_PPM[at]);
+        if let Some(salt) = self.journal_salt() {
+            return self.lose_power_with_journal(&Chances { kept_ppm, salt, draw });
+        }
+
         let mut failing = Failing {
             kept_ppm,
             draw,
             loss: PowerLoss::default(),
             broken: 0,
-            tree: self.tree,
+            tree: self.abstract_model(),
             has_gap: false,
         };
         failing.folder(&mut self.folder);
@@ -299,7 +304,7 @@ impl Failing<'_> {
 }
 
 impl Edit {
-    fn len(&self) -> u64 {
+    pub(super) fn len(&self) -> u64 {
         if let Self::Write { bytes, .. } = self { bytes.len() as u64 } else { 0 }
     }
 }

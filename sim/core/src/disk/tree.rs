@@ -13,9 +13,10 @@
 use squall_raft::process::{DiskError, DiskOp, FileName};
 
 use super::directory::Change;
+use super::mount::{Model, Mount};
 use super::{Disk, Stamp};
 
-/// The promises of a file system about a power loss.
+/// The promises of an abstract file system about a power loss.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum FileSystem {
     /// Only the sync of a folder makes its entries durable. Unsynced writes may leave holes and
@@ -80,8 +81,16 @@ impl Disk {
         file_system: FileSystem,
         files: &[(String, bytes::Bytes)],
     ) -> Result<Self, DiskError> {
-        let (mut disk, stamp) =
-            (Self { tree: Some(file_system), ..Self::default() }, Stamp::default());
+        Self::mounted(Model::Abstract(file_system), files)
+    }
+
+    /// As [`Self::with_tree`], with any model.
+    #[doc(hidden)]
+    pub fn mounted(model: Model, files: &[(String, bytes::Bytes)]) -> Result<Self, DiskError> {
+        let (mut disk, stamp) = (
+            Self { mount: Some(Box::new(Mount::new(model))), ..Self::default() },
+            Stamp::default(),
+        );
         for (path, bytes) in files {
             for (end, _) in path.match_indices('/').skip(1) {
                 // An earlier file may have made the folder.
@@ -104,7 +113,7 @@ impl Disk {
     }
 
     pub(crate) const fn has_tree(&self) -> bool {
-        self.tree.is_some()
+        self.mount.is_some()
     }
 
     /// Each name with the number and the length of its file. Hard links have the same number.
@@ -140,7 +149,7 @@ impl Disk {
                 self.collect();
             }
             DiskOp::Sync { file } | DiskOp::WriteSync { file, .. } => {
-                if self.tree == Some(FileSystem::Journaled) {
+                if self.abstract_model() == Some(FileSystem::Journaled) {
                     self.folder.sync();
                 }
                 let Some(key) = file.0.strip_suffix("/.") else { return Ok(false) };
@@ -154,7 +163,8 @@ impl Disk {
     /// Makes the changes in one folder durable, with the earlier changes of the same names.
     fn sync_folder(&mut self, key: &str) {
         let (mut synced, mut left) = (Vec::<Change>::new(), Vec::new());
-        let mut new_folder = self.tree.is_some_and(FileSystem::is_ordered).then(|| key.to_owned());
+        let mut new_folder =
+            self.abstract_model().is_some_and(FileSystem::is_ordered).then(|| key.to_owned());
         for change in std::mem::take(&mut self.folder.changes).into_iter().rev() {
             let entries = change.what.names().map(Entry::of);
             let makes_it =

@@ -23,6 +23,9 @@ pub struct Account {
     pub judged: Counts,
     /// For each [`Excuse`](crate::fault_model::Excuse), the runs that had it.
     pub excused: Counts,
+    /// For each optional system call that has failed as on an older kernel, the runs that had it.
+    #[serde(default)]
+    pub declined_calls: Counts,
     /// For each demand of the scenario, the runs that could have failed it.
     demands: Counts,
     /// For each premise without which a pass says nothing, the runs that had it.
@@ -55,10 +58,11 @@ impl Account {
 
     /// Adds other runs.
     pub fn add(&mut self, other: &Self) {
-        let Self { judged, excused, demands, premises } = self;
+        let Self { judged, excused, declined_calls, demands, premises } = self;
         let pairs = [
             (judged, &other.judged),
             (excused, &other.excused),
+            (declined_calls, &other.declined_calls),
             (demands, &other.demands),
             (premises, &other.premises),
         ];

@@ -99,6 +99,11 @@ pub trait AnySystem: Sync {
         false
     }
 
+    /// A sentence for people about a run that has failed. It may cost some more runs.
+    fn remark_on(&self, _plan: &Arc<Plan>) -> Option<String> {
+        None
+    }
+
     /// The properties that are judged in an arena, and those that cannot be judged there.
     fn properties(&self, arena: ArenaKind) -> (Vec<Property>, Vec<Property>) {
         Property::judged_by(arena.provides())

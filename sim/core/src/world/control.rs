@@ -15,6 +15,7 @@ use super::origin::Origin;
 use super::settings::{ClientId, RequestHandle, Status};
 use super::{Field, World};
 use crate::clock::{Clock, RATE_PPM_MAX, RATE_PPM_MIN};
+use crate::disk::mount::Note;
 use crate::disk::{Disk, DiskFault, DiskWeather, FaultOutcome};
 use crate::entropy::v1::{between, mix};
 use crate::events::What;
@@ -333,6 +334,12 @@ impl<P: Process> World<P> {
         };
         self.nodes[at].device.put_folder(folder);
         true
+    }
+
+    pub(crate) fn tell_disk(&mut self, node: NodeId, note: Note) {
+        if let Some(at) = self.position(node) {
+            self.nodes[at].device.take_note(note);
+        }
     }
 
     /// Clears the disk fault with this id.

@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use nix::errno::Errno;
 use nix::libc::*;
 
-use super::{Answer, Kernel, SECOND, fail, require};
+use super::{Answer, Kernel, SECOND, decline, fail, known_flags, names, require};
 use crate::tracer::words;
 use crate::{HOME, address_of, name_of};
 
@@ -14,38 +14,79 @@ pub(super) const USER: u64 = 1_000;
 const MEMORY_BYTES: u64 = 8 << 30;
 const PR_GET_AUXV: i32 = 0x4155_5856;
 
+/// Two cores, so that runtimes have threads that race.
+pub(super) const CORES: u64 = 0b11;
+
+/// The machine has one user and one group, without privileges. -1 asks for no change.
+pub(super) fn keep_user(ids: &[u64]) -> Answer {
+    let is_same = ids.iter().all(|id| [USER as i32, -1].contains(&(*id as i32)));
+    if is_same { Ok(0) } else { decline(Errno::EPERM, "for another user") }
+}
+
 impl Kernel {
     pub(super) fn answer_about_machine(&mut self) -> Answer {
         let [a, b, c, d, ..] = self.call.arguments;
         match self.call.number {
             SYS_getrandom => {
-                self.flags(c, (GRND_NONBLOCK | GRND_RANDOM | GRND_INSECURE) as i32)?;
+                known_flags(c, (GRND_NONBLOCK | GRND_RANDOM | GRND_INSECURE) as i32)?;
                 let bytes = self.random_bytes(b);
-                Ok(self.guest.write(a, &bytes).map(|()| bytes.len() as u64)?)
+                Ok(self.guest().write(a, &bytes).map(|()| bytes.len() as u64)?)
             }
-            SYS_getpid | SYS_getpgrp | SYS_getpgid | SYS_getsid => Ok(self.pid),
-            SYS_getppid => Ok(1),
-            SYS_getuid | SYS_geteuid | SYS_getgid | SYS_getegid => Ok(USER),
+            SYS_getresuid | SYS_getresgid => [a, b, c]
+                .into_iter()
+                .try_fold(0, |_, to| self.put(to, &(USER as u32).to_le_bytes())),
+            SYS_setuid | SYS_setgid => keep_user(&[a]),
+            SYS_setreuid | SYS_setregid => keep_user(&[a, b]),
+            SYS_setresuid | SYS_setresgid => keep_user(&[a, b, c]),
+            SYS_setgroups | SYS_chroot | SYS_mount | SYS_sethostname | SYS_settimeofday
+            | SYS_clock_settime => fail(Errno::EPERM),
+            SYS_getuid | SYS_geteuid | SYS_getgid | SYS_getegid | SYS_setfsuid | SYS_setfsgid => {
+                Ok(USER)
+            }
             SYS_uname => {
                 let fields = ["Linux", &self.host, "6.1.0", "#1 SMP", "x86_64", "(none)"];
                 self.put(a, fields.map(|field| format!("{field:\0<65}")).concat().as_bytes())
             }
-            // Two cores, so that runtimes have threads that race.
+            SYS_sched_getaffinity
+            | SYS_sched_setaffinity
+            | SYS_sched_setparam..=SYS_sched_getscheduler
+                if (a as i32) < 0 =>
+            {
+                fail(Errno::EINVAL)
+            }
+            SYS_sched_setaffinity => {
+                let cores = u64::from(self.guest().read(c, 1)?[0]) & CORES;
+                require(cores != 0, Errno::EINVAL)?;
+                // A thread that pins itself must not change what the others see.
+                if self.threads_of(self.pid).len() == 1 {
+                    self.own_mut().cores = cores;
+                }
+                Ok(0)
+            }
             SYS_sched_getaffinity => require(b >= 8, Errno::EINVAL)
-                .and_then(|()| self.put(c, &words(&[0b11])))
+                .and_then(|()| self.put(c, &words(&[self.own().cores])))
                 .map(|_| 8),
             SYS_getcpu => self.put(a, &[0; 4]).and_then(|_| self.put(b, &[0; 4])),
             SYS_sched_getparam => self.put(b, &[0; 4]),
-            SYS_getpriority => Ok(20),
-            SYS_sched_yield
-            | SYS_sched_setaffinity
-            | SYS_sched_getscheduler
-            | SYS_sched_setscheduler
-            | SYS_setpriority => Ok(0),
-            SYS_sched_get_priority_min | SYS_sched_get_priority_max | SYS_getgroups => Ok(0),
-            SYS_mlock | SYS_munlock | SYS_mlockall | SYS_munlockall | SYS_msync => Ok(0),
+            SYS_getpriority => Ok((20 - self.own().niceness) as u64),
+            SYS_setpriority => {
+                self.own_mut().niceness = (c as i32).clamp(-20, 19);
+                Ok(0)
+            }
+            SYS_sched_setparam | SYS_sched_setscheduler | SYS_sched_getscheduler => Ok(0),
+            SYS_sched_yield | SYS_getgroups => Ok(0),
+            // All kernels give the same answer.
+            SYS_sched_get_priority_min | SYS_sched_get_priority_max => self.pass_on(),
+            SYS_mlock | SYS_munlock | SYS_mlockall | SYS_munlockall => Ok(0),
             SYS_capget => self.put(b, &[0; 24]),
-            SYS_getrusage => self.put(b, &[0; size_of::<rusage>()]),
+            SYS_getrusage => {
+                self.put(b, &[0; size_of::<rusage>()])?;
+                self.put_time(
+                    b,
+                    if a as i32 == RUSAGE_CHILDREN { 0 } else { self.process().cpu_ns },
+                    1_000,
+                )
+            }
             SYS_times => self.put(a, &[0; size_of::<tms>()]).map(|_| self.now_ns / (SECOND / 100)),
             SYS_sysinfo => self.put(
                 a,
@@ -68,15 +109,24 @@ impl Kernel {
             ),
             SYS_getrlimit => self.change_limit(a as u32, 0, b),
             SYS_setrlimit => self.change_limit(a as u32, b, 0),
+            SYS_prlimit64 if self.named(a)?.0 != self.pid => {
+                decline(Errno::EPERM, "for another process")
+            }
             SYS_prlimit64 => self.change_limit(b as u32, c, d),
             SYS_prctl => match a as i32 {
                 PR_SET_NAME | PR_GET_NAME => self.pass_on(),
                 PR_GET_AUXV | PR_SET_VMA => fail(Errno::EINVAL),
-                PR_SET_THP_DISABLE | PR_GET_THP_DISABLE | PR_SET_DUMPABLE | PR_SET_PDEATHSIG
+                PR_SET_PDEATHSIG => {
+                    require(b <= 64, Errno::EINVAL)?;
+                    self.process_mut().orphan_signal = b as i32;
+                    Ok(0)
+                }
+                PR_SET_THP_DISABLE | PR_GET_THP_DISABLE | PR_SET_DUMPABLE | PR_SET_NO_NEW_PRIVS
                 | PR_SET_TIMERSLACK => Ok(0),
                 PR_CAPBSET_READ => require(b <= 40, Errno::EINVAL).map(|()| 1),
-                option => self.unsupported(format_args!("with the option {option}")),
+                option => decline(Errno::EINVAL, names::process_option(option)),
             },
+            number if names::is_optional(number) => decline(Errno::ENOSYS, ""),
             _ => self.unsupported(""),
         }
     }
@@ -90,7 +140,7 @@ impl Kernel {
 
     /// The soft and the hard limit. Only that of descriptors has an effect.
     pub(super) fn limit(&self, resource: u32) -> [u64; 2] {
-        self.limits.get(&resource).copied().unwrap_or(match resource {
+        self.own().limits.get(&resource).copied().unwrap_or(match resource {
             RLIMIT_NOFILE => [1_024, 524_288],
             RLIMIT_STACK => [8 << 20; 2],
             _ => [RLIM_INFINITY; 2],
@@ -101,10 +151,10 @@ impl Kernel {
         require(resource <= RLIMIT_RTTIME, Errno::EINVAL)?;
         let before = self.limit(resource);
         if new != 0 {
-            let [soft, hard] = self.guest.read_words(new)?;
+            let [soft, hard] = self.guest().read_words(new)?;
             require(soft <= hard, Errno::EINVAL)?;
             require(hard <= before[1], Errno::EPERM)?;
-            self.limits.insert(resource, [soft, hard]);
+            self.own_mut().limits.insert(resource, [soft, hard]);
         }
         self.put(old, &words(&before))
     }
@@ -127,8 +177,8 @@ impl Kernel {
             "/etc/host.conf" => "multi on\n".to_owned(),
             "/etc/nsswitch.conf" => "hosts: files\npasswd: files\ngroup: files\n".to_owned(),
             "/etc/resolv.conf" => String::new(),
-            "/etc/passwd" => format!("squall:x:{USER}:{USER}::{HOME}:/bin/sh\n"),
-            "/etc/group" => format!("squall:x:{USER}:\n"),
+            "/etc/passwd" => format!("root:x:0:0::/:\nsquall:x:{USER}:{USER}::{HOME}:/bin/sh\n"),
+            "/etc/group" => format!("root:x:0:\nsquall:x:{USER}:\n"),
             "/sys/devices/system/cpu/online" | "/sys/devices/system/cpu/possible" => {
                 "0-1\n".to_owned()
             }
@@ -140,8 +190,10 @@ impl Kernel {
                     MEMORY_BYTES >> 11
                 )
             }
-            "/proc/self/maps" => self.guest.stack_mapping(),
-            "/proc/self/auxv" => return Some(self.guest.auxiliary_vector()),
+            "/proc/self/maps" => self.guest().stack_mapping(),
+            "/proc/self/cmdline" => self.own().arguments.join("\0") + "\0",
+            "/proc/sys/net/core/somaxconn" => format!("{}\n", super::net::BACKLOG_MAX),
+            "/proc/self/auxv" => return Some(self.guest().auxiliary_vector()),
             _ => return None,
         };
         Some(text.into_bytes())

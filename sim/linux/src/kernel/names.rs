@@ -1,4 +1,13 @@
-//! The names of the system calls of x86-64, for messages.
+//! The names of the system calls of x86-64 and of their options, for messages.
+
+use nix::libc::*;
+
+/// The name of the constant that has a value, if it is among these.
+macro_rules! name_of {
+    ($value:expr, $($name:ident)*) => {
+        [$(($name, stringify!($name))),*].iter().find(|it| it.0 == $value).map(|it| it.1.to_owned())
+    };
+}
 
 /// From the number 0 on.
 const OLD: &str = "read write open close stat fstat lstat poll lseek mmap mprotect munmap brk \
@@ -59,4 +68,52 @@ pub(super) fn of(number: i64) -> String {
         .split(' ')
         .nth(place as usize)
         .map_or_else(|| format!("number {number}"), |name| format!("`{name}`"))
+}
+
+/// Returns whether a kernel may lack a call, because it is older or was built without it.
+pub(super) const fn is_optional(number: i64) -> bool {
+    matches!(
+        number,
+        SYS_mincore
+            | SYS_semget
+            | SYS_msgget
+            | SYS_ptrace
+            | SYS_capset
+            | SYS_personality
+
+            | SYS_sched_rr_get_interval
+            | SYS_adjtimex
+            | SYS_io_setup
+            | SYS_timer_create
+            | SYS_mbind..=SYS_migrate_pages
+            | SYS_unshare..
+    )
+}
+
+pub(super) fn socket_option((level, option): (i32, i32)) -> String {
+    let name = match level {
+        SOL_SOCKET => name_of!(option, SO_RCVLOWAT SO_SNDLOWAT SO_PASSCRED SO_BINDTODEVICE SO_MARK
+            SO_TIMESTAMP SO_BUSY_POLL SO_INCOMING_CPU SO_INCOMING_NAPI_ID SO_ZEROCOPY),
+        IPPROTO_TCP => name_of!(option, TCP_INFO TCP_MAXSEG TCP_CONGESTION TCP_SYNCNT TCP_INQ
+            TCP_FASTOPEN_CONNECT TCP_ULP),
+        IPPROTO_IP => name_of!(option, IP_OPTIONS IP_PKTINFO IP_RECVERR IP_FREEBIND IP_MTU),
+        _ => None,
+    };
+    name.unwrap_or_else(|| format!("with the option {option} of level {level}"))
+}
+
+pub(super) fn command(command: i32) -> String {
+    const F_SET_RW_HINT: i32 = 1_036;
+    name_of!(command, F_SETOWN F_GETOWN F_SETLEASE F_NOTIFY F_ADD_SEALS F_SET_RW_HINT)
+        .unwrap_or_else(|| format!("with the command {command}"))
+}
+
+pub(super) fn request(request: u64) -> String {
+    name_of!(request, FIOASYNC TIOCOUTQ TIOCSCTTY FS_IOC_GETFLAGS FS_IOC_GETVERSION BLKSSZGET)
+        .unwrap_or_else(|| format!("with the request {request:#x}"))
+}
+
+pub(super) fn process_option(option: i32) -> String {
+    name_of!(option, PR_GET_DUMPABLE PR_GET_SECUREBITS PR_SET_CHILD_SUBREAPER PR_SET_SECCOMP)
+        .unwrap_or_else(|| format!("with the option {option}"))
 }

@@ -4,8 +4,8 @@ use nix::errno::Errno;
 use nix::libc::*;
 
 use super::descriptors::{Id, Kind};
-use super::streams::PIPE_BYTES;
-use super::{Answer, Kernel, Wait, fail, require};
+use super::files::Node;
+use super::{Answer, Kernel, Wait, fail, known_flags, require};
 use crate::tracer::field;
 
 /// The events that nobody needs to ask for.
@@ -37,7 +37,7 @@ pub(super) const fn when(holds: bool, events: i32) -> i32 {
 impl Kernel {
     /// Notes that an object may have become ready for these events.
     pub(super) fn changed(&mut self, id: Id, events: i32) {
-        if let Some(object) = self.table.objects.get_mut(&id) {
+        if let Some(object) = self.objects.all.get_mut(&id) {
             object.edges.input += u64::from(events & EPOLLIN != 0);
             object.edges.output += u64::from(events & EPOLLOUT != 0);
             self.wake(Wait::Change);
@@ -45,26 +45,26 @@ impl Kernel {
     }
 
     fn readiness(&self, id: Id) -> Option<(i32, Edges)> {
-        let object = self.table.objects.get(&id)?;
-        let (mut edges, access) = (object.edges, object.flags & O_ACCMODE);
+        let object = self.objects.all.get(&id)?;
+        let mut edges = object.edges;
         let events = match &object.kind {
+            Kind::File(Node::Terminal(_)) => EPOLLOUT,
             Kind::File(_) => EPOLLIN | EPOLLOUT,
             Kind::Socket(socket) => self.network.readiness(*socket, &mut edges),
             Kind::Counter { value, .. } => {
                 when(*value > 0, EPOLLIN) | when(*value < u64::MAX - 1, EPOLLOUT)
             }
-            Kind::Timer => when(self.table.timers[&id].expiries > 0, EPOLLIN),
-            Kind::Epoll(_) => 0,
-            Kind::Pipe(pipe) => {
-                let peer = self.pipe_end(pipe.peer);
-                let has_room = peer.is_none_or(|peer| peer.unread.len() + PIPE_BUF <= PIPE_BYTES);
-                when(!pipe.unread.is_empty(), EPOLLIN)
-                    | when(access != O_RDONLY && has_room, EPOLLOUT)
-                    | when(
-                        access == O_RDWR && peer.is_none_or(|peer| peer.is_shut),
-                        EPOLLIN | EPOLLRDHUP,
-                    )
-                    | when(peer.is_none(), if access == O_WRONLY { EPOLLERR } else { EPOLLHUP })
+            Kind::Timer => when(self.objects.timers[&id].expiries > 0, EPOLLIN),
+            Kind::Local(end) => end.readiness(&mut edges),
+            Kind::Signals(set) => {
+                edges.input += self.process().signals;
+                when(self.pending_in(*set).is_some(), EPOLLIN)
+            }
+            Kind::Epoll(interests) => {
+                interests.iter().filter_map(|it| self.news(it)).fold(0, |all, (events, its)| {
+                    edges.input += its.input + its.output;
+                    all | when(events != 0, EPOLLIN)
+                })
             }
         };
 
@@ -76,25 +76,39 @@ impl Kernel {
         ))
     }
 
-    /// The object of a descriptor for which a thread may wait.
-    fn pollable(&mut self, descriptor: u64) -> Answer<Id> {
-        if let Kind::Epoll(_) = self.table.get(descriptor)?.kind {
-            return self.unsupported("for another epoll");
-        }
-        self.table.id(descriptor)
+    /// The events that an interest has to report, and its edges. `None` if its object is gone.
+    fn news(&self, interest: &Interest) -> Option<(i32, Edges)> {
+        let (events, edges) = self.readiness(interest.object)?;
+        let events = events & interest.events;
+        let is_new = |seen: Edges| {
+            let changed = when(seen.input != edges.input, !(EPOLLOUT | EPOLLWRNORM));
+            events & (changed | when(seen.output != edges.output, EPOLLOUT | EPOLLWRNORM)) != 0
+        };
+        Some((
+            when(interest.events & EPOLLET == 0 || interest.seen.is_none_or(is_new), events),
+            edges,
+        ))
     }
 
-    fn events_of(&mut self, descriptor: u64) -> Answer<i32> {
-        let id = self.pollable(descriptor)?;
-        Ok(self.readiness(id).map_or(0, |(events, _)| events))
+    /// Returns whether an object is an epoll that watches another one, perhaps through further
+    /// ones.
+    fn watches(&self, outer: Id, inner: Id) -> bool {
+        let Some(Kind::Epoll(interests)) = self.objects.all.get(&outer).map(|it| &it.kind) else {
+            return false;
+        };
+        interests.iter().any(|it| it.object == inner || self.watches(it.object, inner))
+    }
+
+    fn events_of(&self, descriptor: u64) -> Answer<i32> {
+        Ok(self.readiness(self.id(descriptor)?).map_or(0, |(events, _)| events))
     }
 
     pub(super) fn new_epoll(&mut self, flags: u64) -> Answer {
-        self.install(Kind::Epoll(Vec::new()), O_RDWR | self.flags(flags, O_CLOEXEC)?)
+        self.install(Kind::Epoll(Vec::new()), O_RDWR | known_flags(flags, O_CLOEXEC)?)
     }
 
     fn interests(&mut self, epoll: u64) -> Answer<&mut Vec<Interest>> {
-        if let Kind::Epoll(interests) = &mut self.table.get(epoll)?.kind {
+        if let Kind::Epoll(interests) = &mut self.object(epoll)?.kind {
             Ok(interests)
         } else {
             fail(Errno::EINVAL)
@@ -109,11 +123,14 @@ impl Kernel {
         event: u64,
     ) -> Answer {
         let event =
-            if operation == EPOLL_CTL_DEL { vec![0; 12] } else { self.guest.read(event, 12)? };
-        require(self.table.id(epoll)? != self.table.id(descriptor)?, Errno::EINVAL)?;
-        require(!matches!(self.table.get(descriptor)?.kind, Kind::File(_)), Errno::EPERM)?;
+            if operation == EPOLL_CTL_DEL { vec![0; 12] } else { self.guest().read(event, 12)? };
+        require(self.id(epoll)? != self.id(descriptor)?, Errno::EINVAL)?;
+        require(!self.watches(self.id(descriptor)?, self.id(epoll)?), Errno::ELOOP)?;
+        if let Kind::File(node) = &self.object(descriptor)?.kind {
+            require(matches!(node, Node::Terminal(_)), Errno::EPERM)?;
+        }
 
-        let (object, descriptor) = (self.pollable(descriptor)?, descriptor as u32);
+        let (object, descriptor) = (self.id(descriptor)?, descriptor as u32);
         let new = Interest {
             descriptor,
             object,
@@ -149,16 +166,8 @@ impl Kernel {
         let (mut interests, mut reported, mut bytes) =
             (std::mem::take(self.interests(epoll)?), Vec::new(), Vec::new());
         interests.retain(|interest| {
-            let Some((events, edges)) = self.readiness(interest.object) else { return false };
-            let events = events & interest.events;
-            let is_new = |seen: Edges| {
-                let changed = when(seen.input != edges.input, !(EPOLLOUT | EPOLLWRNORM));
-                events & (changed | when(seen.output != edges.output, EPOLLOUT | EPOLLWRNORM)) != 0
-            };
-            if events == 0
-                || reported.len() == most as usize
-                || interest.events & EPOLLET != 0 && !interest.seen.is_none_or(is_new)
-            {
+            let Some((events, edges)) = self.news(interest) else { return false };
+            if events == 0 || reported.len() == most as usize {
                 return true;
             }
             bytes.extend_from_slice(&events.to_le_bytes());
@@ -182,11 +191,11 @@ impl Kernel {
 
     pub(super) fn poll(&mut self, at: u64, count: u64, until_ns: u64) -> Answer {
         require(count <= self.limit(RLIMIT_NOFILE)[0], Errno::EINVAL)?;
-        let (mut entries, mut ready) = (self.guest.read(at, 8 * count)?, 0);
+        let (mut entries, mut ready) = (self.guest().read(at, 8 * count)?, 0);
         for entry in entries.chunks_mut(8) {
             let events = match field(entry, 0, 4) {
                 descriptor if (descriptor as i32) < 0 => 0,
-                descriptor if self.table.id(descriptor).is_err() => POLLNVAL,
+                descriptor if self.id(descriptor).is_err() => POLLNVAL,
                 descriptor => {
                     (self.events_of(descriptor)? & (field(entry, 4, 2) as i32 | ALWAYS)) as i16
                 }
@@ -219,7 +228,7 @@ impl Kernel {
             .zip([EPOLLIN | ALWAYS, EPOLLOUT | EPOLLERR, EPOLLPRI])
             .filter(|(at, _)| *at != 0)
         {
-            let asked = self.guest.read(at, count.div_ceil(8))?;
+            let asked = self.guest().read(at, count.div_ceil(8))?;
             let mut found = vec![0; asked.len()];
             for descriptor in (0..count as usize).filter(|it| asked[it / 8] >> (it % 8) & 1 == 1) {
                 if self.events_of(descriptor as u64)? & events != 0 {
@@ -233,7 +242,7 @@ impl Kernel {
         if ready == 0 {
             self.wait_until(Wait::Change, until_ns)?;
         }
-        results.iter().try_for_each(|(at, found)| self.guest.write(*at, found))?;
+        results.iter().try_for_each(|(at, found)| self.guest().write(*at, found))?;
 
         // Linux also ignores a timeout that it cannot write.
         let _ = self.put_time(timeout, until_ns.saturating_sub(self.now_ns), unit_ns);

@@ -4,7 +4,8 @@ use nix::errno::Errno;
 use nix::libc::*;
 
 use super::descriptors::Kind;
-use super::{Answer, Kernel, MS, NEVER, SECOND, Wait, fail, require};
+use super::signals::Signal;
+use super::{Answer, Kernel, MS, NEVER, SECOND, Wait, decline, fail, known_flags, require};
 use crate::tracer::words;
 
 #[derive(Clone, Copy)]
@@ -48,7 +49,7 @@ impl Kernel {
             .for_each(|thread| thread.ready_ns = 0);
     }
 
-    /// The difference of a clock from the monotonic one. The clocks of CPU time equal that.
+    /// The difference of a clock from the monotonic one.
     const fn offset_ns(&self, clock: u64) -> Answer {
         match clock as i32 {
             CLOCK_REALTIME | CLOCK_REALTIME_COARSE | CLOCK_TAI => Ok(self.wall_offset_ns),
@@ -57,8 +58,13 @@ impl Kernel {
         }
     }
 
+    /// The CPU time of a thread is that of its process: the rests that its busy loops have caused.
     pub(super) fn reading_ns(&self, clock: u64) -> Answer {
-        Ok(self.now_ns + self.offset_ns(clock)? + self.guest.readings_ns()?)
+        let ns = match clock as i32 {
+            ..0 | CLOCK_PROCESS_CPUTIME_ID | CLOCK_THREAD_CPUTIME_ID => self.process().cpu_ns,
+            _ => self.now_ns + self.offset_ns(clock)?,
+        };
+        Ok(ns + self.guest().readings_ns()?)
     }
 
     /// A counter of 1 GHz. It rises unevenly, because some libraries take entropy from it.
@@ -82,7 +88,7 @@ impl Kernel {
         if from == 0 {
             return Ok(NEVER);
         }
-        let [seconds, part] = self.guest.read_words(from)?;
+        let [seconds, part] = self.guest().read_words(from)?;
         require(seconds as i64 >= 0 && part < SECOND / unit_ns, Errno::EINVAL)?;
         Ok(seconds.saturating_mul(SECOND).saturating_add(part * unit_ns))
     }
@@ -104,8 +110,13 @@ impl Kernel {
     }
 
     pub(super) fn sleep(&self, clock: u64, flags: u64, time: u64) -> Answer {
-        let until_ns = if self.flags(flags, TIMER_ABSTIME)? == 0 {
-            self.after(time, 1)?
+        if self.has_timed_out() {
+            return Ok(0);
+        }
+        let until_ns = if known_flags(flags, TIMER_ABSTIME)? == 0 {
+            let (began_ns, until_ns) = (self.call.began_ns, self.after(time, 1)?);
+            let is_short = (1..MS).contains(&(until_ns - began_ns)) && self.threads.len() > 1;
+            if is_short { until_ns.max(began_ns + self.scheduler.short_sleep_ns) } else { until_ns }
         } else {
             self.at(clock, time)?
         };
@@ -115,31 +126,31 @@ impl Kernel {
     pub(super) fn new_timer(&mut self, clock: u64, flags: u64) -> Answer {
         self.offset_ns(clock)?;
         let descriptor =
-            self.install(Kind::Timer, O_RDWR | self.flags(flags, O_CLOEXEC | O_NONBLOCK)?)?;
-        self.table.timers.insert(self.table.id(descriptor)?, Timer { clock, ..Timer::OFF });
+            self.install(Kind::Timer, O_RDWR | known_flags(flags, O_CLOEXEC | O_NONBLOCK)?)?;
+        self.objects.timers.insert(self.id(descriptor)?, Timer { clock, ..Timer::OFF });
         Ok(descriptor)
     }
 
     pub(super) fn set_timer(&mut self, descriptor: u64, flags: u64, new: u64, old: u64) -> Answer {
-        let id = self.table.id(descriptor)?;
-        let timer = *self.table.timers.get(&id).ok_or(Errno::EINVAL)?;
-        let timer = self.exchange(timer, self.flags(flags, TFD_TIMER_ABSTIME)?, [new, old], 1)?;
-        self.table.timers.insert(id, timer);
+        let id = self.id(descriptor)?;
+        let timer = *self.objects.timers.get(&id).ok_or(Errno::EINVAL)?;
+        let timer = self.exchange(timer, known_flags(flags, TFD_TIMER_ABSTIME)?, [new, old], 1)?;
+        self.objects.timers.insert(id, timer);
         self.fire_timers();
         Ok(0)
     }
 
     pub(super) fn set_interval(&mut self, which: u64, new: u64, old: u64) -> Answer {
         if which as i32 != ITIMER_REAL {
-            return self.unsupported("for CPU time");
+            return decline(Errno::EINVAL, "for CPU time");
         }
-        self.alarm = self.exchange(self.alarm, 0, [new, old], 1_000)?;
+        self.process_mut().alarm = self.exchange(self.process().alarm, 0, [new, old], 1_000)?;
         Ok(0)
     }
 
     pub(super) fn set_alarm(&mut self, seconds: u32) -> u64 {
         let due_ns = if seconds == 0 { NEVER } else { self.now_ns + u64::from(seconds) * SECOND };
-        std::mem::replace(&mut self.alarm, Timer { due_ns, ..Timer::OFF })
+        std::mem::replace(&mut self.process_mut().alarm, Timer { due_ns, ..Timer::OFF })
             .left_ns(self.now_ns)
             .div_ceil(SECOND)
     }
@@ -170,18 +181,27 @@ impl Kernel {
     }
 
     pub(super) fn timers_deadline_ns(&self) -> u64 {
-        self.table.timers.values().fold(self.alarm.due_ns, |first, timer| first.min(timer.due_ns))
+        let alarms = self.processes.values().map(|process| &process.alarm);
+        self.objects
+            .timers
+            .values()
+            .chain(alarms)
+            .fold(NEVER, |first, timer| first.min(timer.due_ns))
     }
 
     pub(super) fn fire_timers(&mut self) {
         if self.timers_deadline_ns() > self.now_ns {
             return;
         }
-        if self.alarm.fire(self.now_ns) {
-            self.signal(None, SIGALRM);
+        let alarmed = self
+            .processes
+            .iter_mut()
+            .filter_map(|(pid, it)| it.alarm.fire(self.now_ns).then_some(*pid));
+        for pid in Vec::from_iter(alarmed) {
+            self.send_signal(pid, Signal::of_kernel(SIGALRM));
         }
         for id in Vec::from_iter(
-            self.table
+            self.objects
                 .timers
                 .iter_mut()
                 .filter_map(|(id, timer)| timer.fire(self.now_ns).then_some(*id)),

@@ -41,12 +41,12 @@ impl Guest {
 
     /// Reads up to a zero. It goes in pieces that end with their page, because the next page may
     /// not exist.
-    pub fn read_text(&self, mut at: u64) -> Result<Vec<u8>, Errno> {
+    pub fn read_text(&self, mut at: u64, most: usize) -> Result<String, Errno> {
         let mut text = Vec::new();
-        while text.len() < nix::libc::PATH_MAX as usize {
+        while text.len() < most {
             let piece = self.read(at, 256 - at % 256)?;
             if let Ok(last) = std::ffi::CStr::from_bytes_until_nul(&piece) {
-                return Ok([&text, last.to_bytes()].concat());
+                return Ok(crate::text::from_bytes(&[&text, last.to_bytes()].concat()));
             }
             at += piece.len() as u64;
             text.extend(piece);
@@ -64,11 +64,9 @@ impl Guest {
     }
 
     /// Writes even to memory that the child may only read.
-    pub fn patch(&self, at: u64, bytes: &[u8]) -> Result<(), Errno> {
-        self.memory
-            .as_ref()
-            .and_then(|memory| memory.write_all_at(bytes, at).ok())
-            .ok_or(Errno::EACCES)
+    pub(super) fn patch(&self, at: u64, bytes: &[u8]) -> Result<(), Errno> {
+        let memory = std::fs::File::options().write(true).open(format!("/proc/{}/mem", self.pid));
+        memory.and_then(|memory| memory.write_all_at(bytes, at)).map_err(|_| Errno::EACCES)
     }
 
     /// The auxiliary vector that Linux gave to the child.

@@ -1,16 +1,19 @@
 //! A real child process, whose threads stop at each system call. Only this module knows ptrace and
 //! the registers of x86-64.
 //!
-//! Not here: the meaning of calls ([`crate::kernel`]). Read next: `start`, `memory`, `vdso`,
-//! `watch`.
+//! Not here: the meaning of calls ([`crate::kernel`]). Read next: `start`, `filter`, `memory`,
+//! `signals`, `vdso`, `watch`.
 
+mod filter;
 mod memory;
+mod memory_file;
+mod random_device;
+mod signals;
 mod start;
 mod vdso;
 mod watch;
 
 use std::collections::BTreeMap;
-use std::fs::File;
 
 use nix::errno::Errno;
 use nix::libc::{self, user_regs_struct};
@@ -20,12 +23,17 @@ use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::Pid;
 
 pub(crate) use self::memory::{field, words};
-pub use self::start::probe;
+pub(crate) use self::memory_file::MemoryFile;
+pub(crate) use self::signals::{Masks, bit};
+pub(crate) use self::start::{EXECVE, Executable, Launch, explain};
 use self::watch::{Pinned, Watched};
 use crate::Exit;
 
-/// The first thread of each process.
-pub(crate) const MAIN: usize = 0;
+/// The id of a thread on its simulated machine.
+pub(crate) type ThreadId = u64;
+
+/// The `si_code` of a signal from the filter.
+const SYS_SECCOMP: i32 = 1;
 
 /// A result with which Linux repeats a call after a signal's handler, if that has `SA_RESTART`.
 pub(crate) const ERESTARTSYS: i32 = 512;
@@ -41,21 +49,20 @@ pub(crate) enum Stop {
     Cycles,
 }
 
-/// Sets of signals, with the bit `n - 1` for the signal `n`.
-pub(crate) struct Masks {
-    pub blocked: u64,
-    pub ignored: u64,
-    pub caught: u64,
-}
-
 /// A child. Only the thread that has started it may use it.
 pub(crate) struct Guest {
     pid: Pid,
-    threads: BTreeMap<usize, Thread>,
+    threads: BTreeMap<ThreadId, Thread>,
     /// The address of a `syscall` instruction.
     gate: u64,
-    /// Writes even to memory that the child may only read.
-    memory: Option<File>,
+    /// The thread by which Linux knows the process.
+    first: ThreadId,
+    /// The masks that were read since a thread has last run.
+    masks: BTreeMap<ThreadId, Masks>,
+    /// The two times in its memory.
+    shown: [u64; 2],
+    /// The real file that it has open for its mappings, with that descriptor.
+    mapped: Option<(String, u64)>,
     watched: Watched,
     _pinned: Pinned,
 }
@@ -79,7 +86,22 @@ impl From<Errno> for Exit {
 }
 
 impl Guest {
-    fn thread(&mut self, thread: usize) -> &mut Thread {
+    fn new(pid: Pid, first: ThreadId, pinned: Pinned) -> Self {
+        let (threads, masks, shown, mapped) = Default::default();
+        Self {
+            pid,
+            threads,
+            gate: 0,
+            first,
+            masks,
+            shown,
+            mapped,
+            watched: Watched::new(pid),
+            _pinned: pinned,
+        }
+    }
+
+    fn thread(&mut self, thread: ThreadId) -> &mut Thread {
         self.threads.get_mut(&thread).expect("the kernel names only living threads")
     }
 
@@ -91,20 +113,25 @@ impl Guest {
         }
     }
 
+    fn set_result(&self, thread: ThreadId, result: i64) -> Result<(), Errno> {
+        let Thread { id, mut registers, .. } = self.threads[&thread];
+        registers.rax = result as u64;
+        if result != -i64::from(ERESTARTSYS) {
+            registers.orig_rax = u64::MAX;
+        }
+        ptrace::setregs(id, registers)
+    }
+
     /// Lets a thread run to its next stop. Without a result, Linux carries out its call.
-    pub fn resume(&mut self, thread: usize, result: Option<i64>) -> Result<Stop, Exit> {
+    pub fn resume(&mut self, thread: ThreadId, result: Option<i64>) -> Result<Stop, Exit> {
         squall_core::runner::cpu::add_system_call();
-        let Thread { id, mut registers, .. } = *self.thread(thread);
         if let Some(result) = result {
-            registers.rax = result as u64;
-            if result != -i64::from(ERESTARTSYS) {
-                registers.orig_rax = u64::MAX;
-            }
-            ptrace::setregs(id, registers)?;
+            self.set_result(thread, result)?;
         }
 
-        let mut signal = None;
+        let (id, mut signal) = (self.threads[&thread].id, None);
         loop {
+            self.masks.clear();
             self.watched.step();
             ptrace::cont(id, signal.take())?;
             let status = self.wait(id)?;
@@ -140,11 +167,15 @@ impl Guest {
                 {
                     return Ok(Stop::Cycles);
                 }
+                WaitStatus::Stopped(_, Signal::SIGSYS)
+                    if ptrace::getsiginfo(id)?.si_code == SYS_SECCOMP =>
+                {
+                    let what = "makes a system call of i386 or x32; build it for x86-64";
+                    return Err(Exit::Unsupported(what.to_owned()));
+                }
                 // Only `kill` from outside has this code. Such a signal is no part of the run.
                 WaitStatus::Stopped(..) if ptrace::getsiginfo(id)?.si_code == libc::SI_USER => {}
-                WaitStatus::Stopped(_, it)
-                    if self.masks(thread)?.caught >> (it as u32 - 1) & 1 == 1 =>
-                {
+                WaitStatus::Stopped(_, it) if self.masks(thread)?.caught & bit(it as i32) != 0 => {
                     signal = Some(it)
                 }
                 WaitStatus::Stopped(_, it) => return Err(Exit::Signal(it as i32)),
@@ -164,7 +195,7 @@ impl Guest {
 
     /// Carries out the instruction of [`Stop::Cycles`]. Returns the result with which the thread
     /// resumes.
-    pub fn count_cycles(&mut self, thread: usize, cycles: u64) -> i64 {
+    pub fn count_cycles(&mut self, thread: ThreadId, cycles: u64) -> i64 {
         let length =
             self.cycles_instruction(self.threads[&thread].registers.rip).unwrap_or_default();
         let r = &mut self.thread(thread).registers;
@@ -174,7 +205,7 @@ impl Guest {
 
     /// Lets Linux carry out a call in a stopped thread, in place of its own. The thread must then
     /// resume with a result.
-    pub fn call(&mut self, thread: usize, number: i64, arguments: &[u64]) -> Result<i64, Errno> {
+    pub fn call(&mut self, thread: ThreadId, number: i64, arguments: &[u64]) -> Result<i64, Errno> {
         let Thread { id, registers: mut r, is_at_entry } = *self.thread(thread);
         [r.rdi, r.rsi, r.rdx, r.r10, r.r8, r.r9] =
             std::array::from_fn(|at| arguments.get(at).copied().unwrap_or(0));
@@ -188,6 +219,7 @@ impl Guest {
             self.run_to_edge(id)?;
         }
         self.thread(thread).is_at_entry = false;
+        self.masks.clear();
         Ok(ptrace::getregs(id)?.rax as i64)
     }
 
@@ -203,59 +235,97 @@ impl Guest {
         }
     }
 
-    /// Carries out a `clone`. The new thread stays stopped.
-    pub fn spawn(&mut self, parent: usize, new: usize, arguments: &[u64]) -> Result<(), Errno> {
+    /// Carries out a `clone`. The new thread stays stopped, with the arguments of the parent's own
+    /// call in its registers.
+    fn clone_thread(&mut self, parent: ThreadId, arguments: &[u64]) -> Result<Thread, Errno> {
         let id = Pid::from_raw(succeeded(self.call(parent, libc::SYS_clone, arguments)?)? as i32);
         self.wait(id)?;
-        self.threads
-            .insert(new, Thread { id, registers: ptrace::getregs(id)?, is_at_entry: false });
-        Ok(())
+        let user_regs_struct { rsp, fs_base, .. } = ptrace::getregs(id)?;
+        let registers = user_regs_struct { rsp, fs_base, ..self.threads[&parent].registers };
+        Ok(Thread { id, registers, is_at_entry: false })
+    }
+
+    pub fn spawn(
+        &mut self,
+        parent: ThreadId,
+        new: ThreadId,
+        arguments: &[u64],
+    ) -> Result<(), Errno> {
+        self.clone_thread(parent, arguments).map(|thread| _ = self.threads.insert(new, thread))
+    }
+
+    /// The same for a process. It becomes a child of the tracer, so that no real signal or zombie
+    /// reaches its simulated parent.
+    pub fn fork(
+        &mut self,
+        parent: ThreadId,
+        new: ThreadId,
+        mut arguments: [u64; 5],
+    ) -> Result<Self, Errno> {
+        arguments[0] |= libc::CLONE_PARENT as u64;
+        let thread = self.clone_thread(parent, &arguments)?;
+        let mut child = Self::new(thread.id, new, Pinned::new());
+        (child.threads, child.gate, child.mapped) =
+            ([(new, thread)].into(), self.gate, self.mapped.clone());
+        Ok(child)
     }
 
     /// Carries out an `exit`. The first thread only stays stopped, because the process is known by
     /// its number.
-    pub fn end(&mut self, thread: usize) {
-        if thread != MAIN
+    pub fn end(&mut self, thread: ThreadId) {
+        if thread != self.first
             && let Some(Thread { id, .. }) = self.threads.remove(&thread)
         {
             reap(id);
         }
     }
 
-    pub fn masks(&self, thread: usize) -> Result<Masks, Errno> {
-        let status = std::fs::read_to_string(format!("/proc/{}/status", self.threads[&thread].id))
-            .map_err(|_| Errno::ESRCH)?;
-        let mask = |name| {
-            let digits = status.lines().find_map(|line| line.strip_prefix(name));
-            digits
-                .and_then(|digits: &str| u64::from_str_radix(digits.trim(), 16).ok())
-                .ok_or(Errno::ESRCH)
-        };
-        Ok(Masks { blocked: mask("SigBlk:")?, ignored: mask("SigIgn:")?, caught: mask("SigCgt:")? })
-    }
-
-    /// Lets a thread run the handler of a signal when it resumes.
-    pub fn raise(&mut self, thread: usize, signal: i32, info: &[u8]) -> Result<(), Errno> {
-        self.write(SCRATCH, info)?;
-        let [process, id] = [self.pid, self.threads[&thread].id].map(|id| id.as_raw() as u64);
-        succeeded(self.call(
-            thread,
-            libc::SYS_rt_tgsigqueueinfo,
-            &[process, id, signal as u64, SCRATCH],
-        )?)
-        .map(drop)
-    }
-
-    /// Opens a real file in the child, for reading.
-    pub fn open(&mut self, thread: usize, path: &str) -> Result<u64, Errno> {
+    fn open(&mut self, thread: ThreadId, path: &str, flags: i32) -> Result<u64, Errno> {
         self.write(SCRATCH, &[path.as_bytes(), &[0]].concat())?;
-        succeeded(self.call(thread, libc::SYS_open, &[SCRATCH])?)
+        succeeded(self.call(thread, libc::SYS_open, &[SCRATCH, flags as u64])?)
+    }
+
+    /// Carries out an `mmap` of a real file, which the child can only read. A library has several
+    /// mappings in a row, so the last file stays open.
+    pub fn map_real(
+        &mut self,
+        thread: ThreadId,
+        path: &str,
+        mut arguments: [u64; 6],
+    ) -> Result<u64, Errno> {
+        if let Some((_, old)) = self.mapped.take_if(|(open, _)| open != path) {
+            self.call(thread, libc::SYS_close, &[old])?;
+        }
+        arguments[4] = match self.mapped {
+            Some((_, descriptor)) => descriptor,
+            None => self.open(thread, path, libc::O_RDONLY)?,
+        };
+        self.mapped = Some((path.to_owned(), arguments[4]));
+        succeeded(self.call(thread, libc::SYS_mmap, &arguments)?)
+    }
+
+    /// Carries out an `mmap` of a file in memory, and returns the call's result.
+    pub fn map_memory(
+        &mut self,
+        thread: ThreadId,
+        (file, flags): (&MemoryFile, i32),
+        mut arguments: [u64; 6],
+    ) -> Result<Result<u64, Errno>, Exit> {
+        arguments[4] = self.open(thread, &file.path(), flags)?;
+        let address = self.call(thread, libc::SYS_mmap, &arguments)?;
+        self.call(thread, libc::SYS_close, &[arguments[4]])?;
+        Ok(succeeded(address))
     }
 
     /// Stops the process and lets go of it, so that a debugger can attach. Its filter stays, so all
     /// its further calls fail.
     pub fn release(&mut self) -> Result<i32, Errno> {
-        self.call(MAIN, libc::SYS_prctl, &[libc::PR_SET_PTRACER as u64, u64::MAX])?;
+        self.call(
+            self.first,
+            libc::SYS_prctl,
+            &[libc::PR_SET_PDEATHSIG as u64, libc::SIGKILL as u64],
+        )?;
+        self.call(self.first, libc::SYS_prctl, &[libc::PR_SET_PTRACER as u64, u64::MAX])?;
         for Thread { id, registers, .. } in self.threads.values() {
             ptrace::setregs(*id, user_regs_struct { orig_rax: u64::MAX, ..*registers })?;
         }
@@ -304,6 +374,6 @@ fn reap(id: Pid) {
     }
 }
 
-fn succeeded(result: i64) -> Result<u64, Errno> {
+pub(crate) fn succeeded(result: i64) -> Result<u64, Errno> {
     u64::try_from(result).map_err(|_| Errno::from_raw(-result as i32))
 }

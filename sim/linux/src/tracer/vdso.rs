@@ -1,21 +1,24 @@
 //! The clock that a child reads without a call.
 //!
-//! Its private copy of the vDSO gets another `clock_gettime`, and loses all other functions. To
-//! hide the whole vDSO would not be enough, because some libraries ask Linux for it. [`PAGE`] has
-//! the monotonic time, the wall time, and the number of readings. Each reading adds a nanosecond,
-//! so that no two are equal.
+//! Its private copy of the vDSO gets another `clock_gettime` and `gettimeofday`, and loses all
+//! other functions. To hide the whole vDSO would not be enough, because some libraries ask Linux
+//! for it. [`PAGE`] has the monotonic time, the wall time, and the number of readings. Each reading
+//! adds a nanosecond, so that no two are equal.
 
 use nix::errno::Errno;
 
 use super::{Guest, PAGE, field, words};
 
 /// The function, after `mov r8, PAGE`. Each 256th reading is a call, so that a thread which spins
-/// on the clock gives way.
-const CODE: [&[u8]; 21] = [
+/// on the clock gives way. So is each reading of CPU time.
+const CODE: [&[u8]; 24] = [
     &[0x49, 0xff, 0x40, 0x10],       // inc qword [r8 + 16]
     &[0x49, 0x8b, 0x40, 0x10],       // mov rax, [r8 + 16]
     &[0x84, 0xc0],                   // test al, al
-    &[0x74, 0x2a],                   // jz call
+    &[0x74, 0x32],                   // jz call
+    &[0x8d, 0x4f, 0xfe],             // lea ecx, [rdi - CLOCK_PROCESS_CPUTIME_ID]
+    &[0x83, 0xf9, 0x01],             // cmp ecx, 1
+    &[0x76, 0x2a],                   // jbe call
     &[0x83, 0xff, 0x07],             // cmp edi, CLOCK_BOOTTIME
     &[0x77, 0x25],                   // ja call
     &[0xb9, 0x21, 0x00, 0x00, 0x00], // mov ecx, 1 << CLOCK_REALTIME | 1 << CLOCK_REALTIME_COARSE
@@ -35,16 +38,39 @@ const CODE: [&[u8]; 21] = [
     &[0xc3],                         // ret
 ];
 
+/// `gettimeofday`, which stands just before that function.
+const TIME_OF_DAY: [&[u8]; 15] = [
+    &[0x48, 0x85, 0xf6],             // test rsi, rsi
+    &[0x74, 0x04],                   // jz time
+    &[0x48, 0x83, 0x26, 0x00],       // and qword [rsi], 0
+    &[0x48, 0x85, 0xff],             // time: test rdi, rdi
+    &[0x74, 0x19],                   // jz done
+    &[0x48, 0x89, 0xfe],             // mov rsi, rdi
+    &[0x31, 0xff],                   // xor edi, edi
+    &[0xe8, 0x12, 0x00, 0x00, 0x00], // call clock_gettime
+    &[0x8b, 0x46, 0x08],             // mov eax, [rsi + 8]
+    &[0x31, 0xd2],                   // xor edx, edx
+    &[0xb9, 0xe8, 0x03, 0x00, 0x00], // mov ecx, 1_000
+    &[0xf7, 0xf1],                   // div ecx
+    &[0x89, 0x46, 0x08],             // mov [rsi + 8], eax
+    &[0x31, 0xc0],                   // done: xor eax, eax
+    &[0xc3],                         // ret
+];
+
 /// Constants of ELF.
-const SHT_DYNSYM: usize = 11;
+pub(super) const SHT_DYNSYM: usize = 11;
 const SHF_EXECINSTR: usize = 4;
 const STT_FUNC: u8 = 2;
-const SECTION_BYTES: usize = 64;
-const SYMBOL_BYTES: usize = 24;
+pub(super) const SECTION_BYTES: usize = 64;
+pub(super) const SYMBOL_BYTES: usize = 24;
 
 impl Guest {
-    pub fn show_time(&self, monotonic_ns: u64, wall_ns: u64) -> Result<(), Errno> {
-        self.write(PAGE, &words(&[monotonic_ns, wall_ns]))
+    /// Shows the monotonic time and the wall time.
+    pub fn show_time(&mut self, times_ns: [u64; 2]) -> Result<(), Errno> {
+        if std::mem::replace(&mut self.shown, times_ns) == times_ns {
+            return Ok(());
+        }
+        self.write(PAGE, &words(&times_ns))
     }
 
     /// The time that readings have added so far.
@@ -67,18 +93,24 @@ impl Guest {
             .find(|it| number(it + 8, 8) & SHF_EXECINSTR != 0)
             .ok_or(Errno::ENOENT)?;
         let (text, names) = (offset(text) as u64, offset(section(number(symbols + 40, 4))));
-        let code = [&[0x49, 0xb8][..], &PAGE.to_le_bytes(), &CODE.concat()].concat();
-        self.patch(base + text, &code)?;
+        let (first, mut new) = (TIME_OF_DAY.concat(), elf.clone());
+        let code = [&first[..], &[0x49, 0xb8], &PAGE.to_le_bytes(), &CODE.concat()].concat();
+        let mut put = |at: usize, bytes: &[u8]| new[at..at + bytes.len()].copy_from_slice(bytes);
+        put(text as usize, &code);
         self.gate = base + text + code.len() as u64 - 3;
 
         let symbols =
             (offset(symbols)..offset(symbols) + number(symbols + 32, 8)).step_by(SYMBOL_BYTES);
-        symbols.filter(|symbol| elf[symbol + 4] & 15 == STT_FUNC).try_for_each(|symbol| {
-            // The one function gets its new address, and all others get the empty name.
-            match elf[names + number(symbol, 4)..].starts_with(b"__vdso_clock_gettime\0") {
-                true => self.patch(base + symbol as u64 + 8, &text.to_le_bytes()),
-                false => self.patch(base + symbol as u64, &[0; 4]),
+        for symbol in symbols.filter(|symbol| elf[symbol + 4] & 15 == STT_FUNC) {
+            // The two functions get their new addresses, and all others get the empty name.
+            match elf[names + number(symbol, 4)..].split(|byte| *byte == 0).next() {
+                Some(b"__vdso_gettimeofday") => put(symbol + 8, &words(&[text])),
+                Some(b"__vdso_clock_gettime") => {
+                    put(symbol + 8, &words(&[text + first.len() as u64]))
+                }
+                _ => put(symbol, &[0; 4]),
             }
-        })
+        }
+        self.patch(base, &new)
     }
 }

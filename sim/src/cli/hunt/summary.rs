@@ -55,6 +55,8 @@ pub(super) struct HuntSummary {
     judged: Counts,
     /// For each excuse, the runs that had it.
     excused: Counts,
+    #[serde(skip_serializing_if = "Counts::is_empty")]
+    declined_calls: Counts,
     results: Vec<HuntedScenario>,
     causes: Vec<HuntedCause>,
     /// The reason why the command ended early, if it did.
@@ -129,7 +131,7 @@ impl HuntSummary {
                 .iter()
                 .map(|it| state.accounts.get(&it.name).cloned().unwrap_or_default()),
         );
-        let Account { judged, excused, .. } = Account::sum(&accounts);
+        let Account { judged, excused, declined_calls, .. } = Account::sum(&accounts);
         Self {
             base_seed: exploration.base_seed,
             arena: state.arenas().name(),
@@ -145,6 +147,7 @@ impl HuntSummary {
             unused: state.pairs.unused(),
             judged,
             excused,
+            declined_calls,
             results: (0..accounts.len())
                 .map(|at| HuntedScenario::new(state, &accounts, at))
                 .collect(),
@@ -214,7 +217,7 @@ impl HuntSummary {
             brief::times(&Seconds(*cpu_ns).to_string())
         );
 
-        out += &describe_account(&self.judged, &self.excused);
+        out += &describe_account(&self.judged, &self.excused, &self.declined_calls);
         // The pairs are those of the engine's features.
         if !crate::cli::program::program().system.has_programs() {
             out += &self.describe_pairs();

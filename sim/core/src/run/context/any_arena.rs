@@ -8,6 +8,7 @@ use squall_raft::process::Process;
 use squall_raft::types::{LocalTime, NodeId};
 
 use crate::arena::Arena;
+use crate::disk::mount::Note;
 use crate::disk::{Disk, DiskFault, DiskWeather, FaultOutcome};
 use crate::run::Both;
 use crate::world::{ClientId, Nodes, Observer, RequestHandle, Status};
@@ -37,6 +38,7 @@ pub(super) trait AnyArena<P: Process, J>: Nodes<P> {
         both: &mut Both<'_, P, J>,
     ) -> Option<FaultOutcome>;
     fn put_folder(&mut self, node: NodeId, folder: Disk);
+    fn tell_disk(&mut self, node: NodeId, note: Note);
     fn break_before_disk_op(&mut self, node: NodeId, nth: Option<u64>);
     fn request(
         &mut self,
@@ -119,6 +121,10 @@ impl<P: Process, J: Observer<P>, A: Arena<P>> AnyArena<P, J> for A {
 
     fn put_folder(&mut self, node: NodeId, folder: Disk) {
         Arena::put_folder(self, node, folder);
+    }
+
+    fn tell_disk(&mut self, node: NodeId, note: Note) {
+        Arena::tell_disk(self, node, note);
     }
 
     fn break_before_disk_op(&mut self, node: NodeId, nth: Option<u64>) {

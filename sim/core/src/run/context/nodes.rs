@@ -5,6 +5,7 @@ use squall_raft::process::Process;
 use squall_raft::types::{LocalTime, NodeId};
 
 use super::Context;
+use crate::disk::mount::Note;
 use crate::disk::{Disk, DiskFault, DiskWeather, SlipKind};
 use crate::run::{AlarmToken, Both, OPERATOR, settings};
 use crate::system::{Hooks, Judging, Notice, Proposal, RequestOf, System};
@@ -46,7 +47,7 @@ impl<S: System> Context<'_, S> {
     }
 
     /// The time on a node's clock. `None` if the arena does not report it.
-    pub(crate) fn local_now(&self, node: NodeId) -> Option<LocalTime> {
+    pub fn local_now(&self, node: NodeId) -> Option<LocalTime> {
         self.arena.local_now(node)
     }
 }
@@ -166,6 +167,11 @@ impl<S: System> Context<'_, S> {
     /// must follow it.
     pub fn put_folder(&mut self, node: NodeId, folder: Disk) {
         self.arena.put_folder(node, folder);
+    }
+
+    /// Passes a note to the disk of a program.
+    pub fn tell_disk(&mut self, node: NodeId, note: Note) {
+        self.arena.tell_disk(node, note);
     }
 
     /// Records an operator error that has happened, or that the atlas has forbidden.

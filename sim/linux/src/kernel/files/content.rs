@@ -1,5 +1,6 @@
 //! The calls that read, write and sync the bytes of a file.
 
+use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 
 use bytes::Bytes;
@@ -7,10 +8,10 @@ use nix::errno::Errno;
 use nix::libc::*;
 use squall_raft::process::{DiskOp, DiskReply, FileName};
 
-use super::{Inode, Node};
+use super::{Inode, Node, WHOLE_FILE};
 use crate::kernel::descriptors::Kind;
 use crate::kernel::streams::Transfer;
-use crate::kernel::{Answer, Break, Kernel, fail, require};
+use crate::kernel::{Answer, Break, Kernel, decline, fail, require};
 
 /// The longest file of the simulated disk.
 const FILE_BYTES_MAX: u64 = 1 << 30;
@@ -21,13 +22,17 @@ impl Kernel {
         self.files.inodes[inode].names[0].clone()
     }
 
-    /// Lends an inode that is being changed.
+    /// Lends an inode whose content is being changed.
     pub(super) fn touch(&mut self, inode: usize) -> &mut Inode {
-        self.files.inodes[inode].modified_ns = Some(self.now_ns + self.wall_offset_ns);
+        let times = &mut self.change(inode).times;
+        times[1] = times[2];
         &mut self.files.inodes[inode]
     }
 
-    pub(super) fn len_of(&self, node: &Node) -> u64 {
+    pub(in crate::kernel) fn len_of(&self, node: &Node) -> u64 {
+        if let Some(target) = self.target_of(node) {
+            return target.len() as u64;
+        }
         match node {
             _ if self.is_folder(node) => 4_096,
             Node::Inode(inode) => self.files.inodes[*inode].len,
@@ -37,7 +42,12 @@ impl Kernel {
         }
     }
 
-    pub(super) fn bytes_of(&mut self, node: &Node, offset: u64, most: u64) -> Answer<Bytes> {
+    pub(in crate::kernel) fn bytes_of(
+        &mut self,
+        node: &Node,
+        offset: u64,
+        most: u64,
+    ) -> Answer<Bytes> {
         require(!self.is_folder(node), Errno::EISDIR)?;
         let len = most.min(self.len_of(node).saturating_sub(offset));
         Ok(match node {
@@ -46,14 +56,14 @@ impl Kernel {
             Node::MadeUp(bytes) if len > 0 => bytes.slice(offset as usize..(offset + len) as usize),
             Node::Real(real) => {
                 let mut bytes = vec![0; len as usize];
-                real.file
-                    .as_ref()
-                    .and_then(|file| file.read_exact_at(&mut bytes, offset).ok())
-                    .ok_or(Errno::EIO)?;
+                let read = std::fs::File::open(&real.path)
+                    .and_then(|file| file.read_exact_at(&mut bytes, offset));
+                read.map_err(|_| Errno::EIO)?;
                 bytes.into()
             }
             Node::Inode(inode) if len > 0 => {
                 match self.disk(|kernel| {
+                    kernel.collect_stores(*inode, offset..offset + len);
                     Ok(vec![DiskOp::Read { file: kernel.file(*inode), offset, len }])
                 })? {
                     DiskReply::Bytes(bytes) => bytes,
@@ -65,11 +75,15 @@ impl Kernel {
     }
 
     pub(in crate::kernel) fn read_file(&mut self, descriptor: u64, transfer: &Transfer) -> Answer {
-        let (node, position) = (self.node_of(descriptor)?, self.table.get(descriptor)?.position);
-        let bytes = self.bytes_of(&node, transfer.offset.unwrap_or(position), transfer.len())?;
+        let (node, object) = (self.content_of(descriptor)?, self.object(descriptor)?);
+        let offset = transfer.offset.unwrap_or(object.position);
+        if let (flags, true) = (object.flags, offset < self.len_of(&node)) {
+            transfer.suits(flags, offset)?;
+        }
+        let bytes = self.bytes_of(&node, offset, transfer.len())?;
         let len = self.scatter(transfer, &bytes)?;
         if transfer.offset.is_none() {
-            self.table.get(descriptor)?.position += len;
+            self.object(descriptor)?.position += len;
         }
         Ok(len)
     }
@@ -83,7 +97,7 @@ impl Kernel {
             _ => return Ok(transfer.len()),
         };
 
-        let (object, end) = (self.table.get(descriptor)?, self.files.inodes[inode].len);
+        let (end, object) = (self.files.inodes[inode].len, self.object(descriptor)?);
         let flags = object.flags | transfer.file_flags;
         let offset =
             if flags & O_APPEND == 0 { transfer.offset.unwrap_or(object.position) } else { end };
@@ -92,9 +106,11 @@ impl Kernel {
 
         let written = self.disk(|kernel| {
             let (file, bytes) = (kernel.file(inode), kernel.gather(transfer, len)?.into());
+            kernel.collect_stores(inode, offset..offset + len);
             Ok(vec![if flags & O_DSYNC == 0 {
                 DiskOp::Write { file, offset, bytes }
             } else {
+                kernel.set_details(WHOLE_FILE, flags & O_SYNC == O_SYNC);
                 DiskOp::WriteSync { file, offset, bytes }
             }])
         });
@@ -106,11 +122,14 @@ impl Kernel {
         }
 
         written?;
-        self.touch(inode).len = end.max(offset + len);
+        self.touch(inode).wrote_up_to(offset + len);
         if transfer.offset.is_none() {
-            self.table.get(descriptor)?.position = offset + len;
+            self.object(descriptor)?.position = offset + len;
         }
-        self.update_mappings(inode, offset, &|| self.gather(transfer, len)).map(|()| len)
+        if self.files.mapped.contains_key(&inode) {
+            self.show_write(inode, offset, &self.gather(transfer, len)?)?;
+        }
+        Ok(len)
     }
 
     fn check_length(&self, len: u64) -> Answer<()> {
@@ -122,7 +141,7 @@ impl Kernel {
     }
 
     pub(in crate::kernel) fn seek(&mut self, descriptor: u64, offset: i64, whence: i32) -> Answer {
-        let object = self.table.get(descriptor)?;
+        let object = self.object(descriptor)?;
         require(
             matches!(&object.kind, Kind::File(node) if !matches!(node, Node::Terminal(_))),
             Errno::ESPIPE,
@@ -146,21 +165,41 @@ impl Kernel {
         };
 
         let new = new.and_then(|new| u64::try_from(new).ok()).ok_or(Errno::EINVAL)?;
-        self.table.get(descriptor)?.position = new;
+        self.object(descriptor)?.position = new;
         Ok(new)
     }
 
     pub(in crate::kernel) fn sync(&mut self, descriptor: u64) -> Answer {
-        let Node::Inode(inode) = self.node_of(descriptor)? else { return fail(Errno::EINVAL) };
+        let Node::Inode(inode) = self.content_of(descriptor)? else { return fail(Errno::EINVAL) };
+        self.sync_range(inode, WHOLE_FILE, self.call.number == SYS_fsync).map(|()| 0)
+    }
+
+    pub(in crate::kernel) fn sync_range(
+        &mut self,
+        inode: usize,
+        range: Range<u64>,
+        with_attributes: bool,
+    ) -> Answer<()> {
         let file = self.files.inodes[inode]
             .key
             .as_ref()
             .map_or_else(|| self.file(inode), |key| format!("{key}/.").as_str().into());
-        self.disk(|_| Ok(vec![DiskOp::Sync { file }])).map(|_| 0)
+        self.disk(|kernel| {
+            kernel.collect_stores(inode, range.clone());
+            kernel.set_details(
+                range,
+                with_attributes && !kernel.files.inodes[inode].has_synced_attributes,
+            );
+            Ok(vec![DiskOp::Sync { file }])
+        })?;
+        self.files.inodes[inode].has_synced_attributes |= with_attributes;
+        Ok(())
     }
 
     pub(in crate::kernel) fn sync_all(&mut self) -> Answer {
-        let syncs = |kernel: &Self| {
+        let syncs = |kernel: &mut Self| {
+            kernel.collect_all_stores();
+            kernel.set_details(WHOLE_FILE, true);
             let files = kernel
                 .files
                 .inodes
@@ -177,7 +216,7 @@ impl Kernel {
 
     /// The file of a descriptor that may write. Otherwise the call fails with this error.
     pub(in crate::kernel) fn writable(&mut self, descriptor: u64, error: Errno) -> Answer<Node> {
-        require(self.table.get(descriptor)?.flags & O_ACCMODE != O_RDONLY, error)?;
+        require(self.object(descriptor)?.flags & O_ACCMODE != O_RDONLY, error)?;
         self.node_of(descriptor)
     }
 
@@ -186,8 +225,7 @@ impl Kernel {
         let (&Node::Inode(inode), 0..) = (node, len as i64) else { return fail(Errno::EINVAL) };
         self.check_length(len)?;
         self.disk(|kernel| Ok(vec![DiskOp::Truncate { file: kernel.file(inode), len }]))?;
-        let lost = std::mem::replace(&mut self.touch(inode).len, len).saturating_sub(len);
-        self.update_mappings(inode, len, &|| Ok(vec![0; lost as usize])).map(|()| 0)
+        Ok(self.set_len(inode, len).map(|()| 0)?)
     }
 
     pub(in crate::kernel) fn allocate(
@@ -202,13 +240,17 @@ impl Kernel {
         };
         require(offset >= 0 && len > 0, Errno::EINVAL)?;
         // Many file systems have no other mode.
-        require(mode as i32 & !FALLOC_FL_KEEP_SIZE == 0, Errno::EOPNOTSUPP)?;
-        let len = offset as u64 + len as u64;
-        if mode as i32 == 0 && len > self.files.inodes[inode].len {
-            self.check_length(len)?;
-            self.disk(|kernel| Ok(vec![DiskOp::Allocate { file: kernel.file(inode), len }]))?;
-            self.touch(inode).len = len;
+        if mode as i32 & !FALLOC_FL_KEEP_SIZE != 0 {
+            return decline(Errno::EOPNOTSUPP, format_args!("with the mode {mode:#x}"));
         }
-        Ok(0)
+
+        let end = offset as u64 + len as u64;
+        let len = self.files.inodes[inode].len.max(if mode as i32 == 0 { end } else { 0 });
+        self.check_length(len)?;
+        self.disk(|kernel| {
+            kernel.set_details(offset as u64..end.min(FILE_BYTES_MAX), false);
+            Ok(vec![DiskOp::Allocate { file: kernel.file(inode), len }])
+        })?;
+        Ok(self.set_len(inode, len).map(|()| 0)?)
     }
 }

@@ -1,14 +1,18 @@
 //! The calls that make, remove and list the entries of folders.
 
+use std::rc::Rc;
+
 use nix::errno::Errno;
 use nix::libc::*;
 use squall_core::disk::tree::Entry;
 use squall_raft::process::{DiskOp, FileName};
 
 use super::paths::Place;
-use super::{Inode, Node, ROOT};
+use super::{Attributes, Inode, Node, ROOT};
 use crate::kernel::descriptors::Kind;
-use crate::kernel::{Answer, Kernel, fail, require};
+use crate::kernel::pipes::Channel;
+use crate::kernel::{Answer, Kernel, decline, fail, known_flags, require};
+use crate::text::to_bytes;
 use crate::tracer::words;
 
 /// Linux sets it for each file, although the C library defines it as 0.
@@ -44,17 +48,18 @@ impl Kernel {
         let name = self.name_for(&slot, inode);
         self.files.inodes[inode].names.push(name);
         self.files.inodes[inode].parent = slot.0;
+        self.change(inode);
         self.touch(slot.0).entries.insert(slot.1, inode);
     }
 
-    fn detach(&mut self, slot: &Slot, inode: usize) {
+    pub(super) fn detach(&mut self, slot: &Slot, inode: usize) {
         let name = self.name_for(slot, inode);
         self.files.inodes[inode].names.retain(|other| *other != name);
         self.touch(slot.0).entries.remove(&slot.1);
     }
 
     fn handle_of(&self, inode: usize) -> FileName {
-        format!("open file {}-{inode}", self.pid).as_str().into()
+        format!("open file {}-{inode}", self.first).as_str().into()
     }
 
     /// The operation that gives a handle to a file.
@@ -85,20 +90,36 @@ impl Kernel {
         Ok(())
     }
 
-    fn create(&mut self, slot: Slot, key: Option<String>, mode: u64) -> Answer<usize> {
+    /// Makes an inode. The mode has the bits of its type.
+    fn create(&mut self, slot: Slot, mode: u32, target: Option<String>) -> Answer<usize> {
+        let inode = self.files.inodes.len();
+        let key = (mode & S_IFMT == S_IFDIR).then(|| self.disk_name(&slot, None).to_string());
+        let key = key.map(|key| {
+            if self.files.keys.contains_key(&key) { format!("{key}~{inode}") } else { key }
+        });
         self.disk(|kernel| {
+            let mode = if target.is_some() { mode } else { mode & !(kernel.own().umask as u32) };
+            let usual = Attributes::new(mode, kernel.now_ns + kernel.wall_offset_ns);
+            kernel.files.next_attributes = Attributes { target, ..usual };
             Ok(vec![DiskOp::Create { file: kernel.disk_name(&slot, key.as_deref()) }])
         })?;
-        let inode = self.files.inodes.len();
+
         self.files.keys.extend(key.clone().map(|key| (key, inode)));
-        self.files.inodes.push(Inode {
-            key,
-            mode: Some(mode & 0o7777 & !self.files.umask),
-            ..Inode::default()
-        });
-        self.touch(inode);
+        let attributes = std::mem::take(&mut self.files.next_attributes);
+        self.files.inodes.push(Inode { key, attributes, ..Inode::default() });
         self.attach(slot, inode);
         Ok(inode)
+    }
+
+    /// The same at a path that must be free.
+    pub(in crate::kernel) fn create_at(
+        &mut self,
+        (from, path): (u64, &str),
+        mode: u32,
+        target: Option<String>,
+    ) -> Answer<usize> {
+        let place = self.resolve(from, path, false)?;
+        self.create(require(place.node.is_none(), Errno::EEXIST).and(place.entry)?, mode, target)
     }
 
     pub(in crate::kernel) fn open(
@@ -108,50 +129,74 @@ impl Kernel {
         flags: u64,
         mode: u64,
     ) -> Answer {
-        let flags = self
-            .flags(flags, KEPT | O_CREAT | O_EXCL | O_TRUNC | O_NOCTTY | O_TMPFILE | LARGE_FILE)?;
+        let known = KEPT | O_CREAT | O_EXCL | O_TRUNC | O_NOCTTY | O_TMPFILE | LARGE_FILE;
+        let flags = self.supported_flags(flags, known)?;
         // Many file systems lack it, so libraries have another way.
-        require(flags & O_TMPFILE != O_TMPFILE, Errno::EOPNOTSUPP)?;
-        self.free_descriptor(0)?;
+        if flags & O_TMPFILE == O_TMPFILE {
+            return decline(Errno::EOPNOTSUPP, "O_TMPFILE");
+        }
+        if self.files.thread_at_disk() != Some(self.current) {
+            self.free_descriptor(0)?;
+        }
 
-        let Place { node, entry, path } = self.place(from, path_at)?;
+        let (path, must_be_new) =
+            (self.read_path(path_at)?, flags & (O_CREAT | O_EXCL) == O_CREAT | O_EXCL);
+        let Place { node, entry } =
+            self.resolve(from, &path, flags & O_NOFOLLOW == 0 && !must_be_new)?;
         let node = match node {
-            None if flags & O_CREAT == 0 => {
-                self.files.missed.truncate(7);
-                self.files.missed.push_front(path);
-                return fail(Errno::ENOENT);
-            }
+            None if flags & O_CREAT == 0 => return fail(self.missed(path)),
             None if path.ends_with('/') => return fail(Errno::EISDIR),
-            None => Node::Inode(self.create(entry?, None, mode)?),
-            Some(_) if flags & (O_CREAT | O_EXCL) == O_CREAT | O_EXCL => {
-                return fail(Errno::EEXIST);
-            }
-            Some(node) if self.is_folder(&node) => {
-                require(flags & (O_ACCMODE | O_CREAT) == 0, Errno::EISDIR).map(|()| node)?
-            }
-            Some(_) if flags & O_DIRECTORY != 0 => return fail(Errno::ENOTDIR),
-            Some(Node::Real(_) | Node::MadeUp(_)) if flags & O_ACCMODE != 0 => {
-                return fail(Errno::EROFS);
-            }
-            Some(Node::Inode(inode)) if self.files.leaving == Some(inode) => {
-                return Err(super::WAIT);
-            }
-            Some(node @ Node::Inode(_)) if flags & O_TRUNC != 0 => {
-                self.truncate(&node, 0).map(|_| node)?
-            }
-            Some(node) => node,
+            None => Node::Inode(self.create(entry?, S_IFREG | mode as u32 & 0o7777, None)?),
+            Some(_) if must_be_new => return fail(Errno::EEXIST),
+            Some(node) => return self.open_existing(node, flags),
         };
         self.install(Kind::File(node), flags & KEPT | LARGE_FILE)
     }
 
-    pub(in crate::kernel) fn make_folder(&mut self, from: u64, path_at: u64, mode: u64) -> Answer {
-        let place = self.place(from, path_at)?;
-        let slot = require(place.node.is_none(), Errno::EEXIST).and(place.entry)?;
-        let mut key = self.disk_name(&slot, None).to_string();
-        if self.files.keys.contains_key(&key) {
-            key = format!("{key}~{}-{}", self.pid, self.files.inodes.len());
+    fn open_existing(&mut self, node: Node, flags: i32) -> Answer {
+        match (&node, self.mode_of(&node) & S_IFMT) {
+            (_, S_IFDIR) => require(flags & (O_ACCMODE | O_CREAT) == 0, Errno::EISDIR)?,
+            _ if flags & O_DIRECTORY != 0 => return fail(Errno::ENOTDIR),
+            (&Node::Inode(inode), _) if self.files.leaving == Some(inode) => {
+                return Err(super::WAIT);
+            }
+            _ if flags & O_PATH != 0 => {}
+            (_, S_IFLNK) => return fail(Errno::ELOOP),
+            (&Node::Open(id), S_IFIFO) => return self.duplicate(id, 0, flags & O_CLOEXEC != 0),
+            (Node::Open(_), _) | (_, S_IFSOCK) => return fail(Errno::ENXIO),
+            (&Node::Inode(inode), S_IFIFO) => {
+                let channel =
+                    self.files.inodes[inode].channel.upgrade().unwrap_or_else(Channel::of_pipe);
+                self.files.inodes[inode].channel = Rc::downgrade(&channel);
+                return self.open_pipe(&channel, flags & KEPT);
+            }
+            (Node::Real(_) | Node::MadeUp(_), _) => require(flags & O_ACCMODE == 0, Errno::EROFS)?,
+            (Node::Inode(_), _) if flags & O_TRUNC != 0 => _ = self.truncate(&node, 0)?,
+            _ => {}
         }
-        self.create(slot, Some(key), mode).map(|_| 0)
+        self.install(Kind::File(node), flags & KEPT | LARGE_FILE)
+    }
+
+    pub(in crate::kernel) fn make_folder(&mut self, from: u64, path_at: u64, mode: u64) -> Answer {
+        self.create_at((from, &self.read_path(path_at)?), S_IFDIR | mode as u32 & 0o1777, None)
+            .map(|_| 0)
+    }
+
+    pub(in crate::kernel) fn make_link(
+        &mut self,
+        target_at: u64,
+        from: u64,
+        path_at: u64,
+    ) -> Answer {
+        let target = self.read_path(target_at)?;
+        require(!target.is_empty(), Errno::ENOENT)?;
+        self.create_at((from, &self.read_path(path_at)?), S_IFLNK | 0o777, Some(target)).map(|_| 0)
+    }
+
+    pub(in crate::kernel) fn make_node(&mut self, from: u64, path_at: u64, mode: u64) -> Answer {
+        let mode = u32::from(mode as u16) | if mode as u32 & S_IFMT == 0 { S_IFREG } else { 0 };
+        require([S_IFREG, S_IFIFO, S_IFSOCK].contains(&(mode & S_IFMT)), Errno::EPERM)?;
+        self.create_at((from, &self.read_path(path_at)?), mode, None).map(|_| 0)
     }
 
     /// An entry on the disk, and its inode.
@@ -176,7 +221,7 @@ impl Kernel {
 
     pub(in crate::kernel) fn remove(&mut self, from: u64, path_at: u64, flags: u64) -> Answer {
         let (slot, inode) = self.entry(from, path_at)?;
-        self.may_remove(inode, self.flags(flags, AT_REMOVEDIR)? != 0)?;
+        self.may_remove(inode, known_flags(flags, AT_REMOVEDIR)? != 0)?;
         self.displace(&slot, inode, vec![DiskOp::Remove { file: self.name_for(&slot, inode) }])
             .map(|()| 0)
     }
@@ -186,7 +231,7 @@ impl Kernel {
         [from, old_at, to, new_at]: [u64; 4],
         flags: u64,
     ) -> Answer {
-        let may_replace = self.flags(flags, RENAME_NOREPLACE as i32)? == 0;
+        let may_replace = known_flags(flags, RENAME_NOREPLACE as i32)? == 0;
         let ((old, inode), Place { node, entry, .. }) =
             (self.entry(from, old_at)?, self.place(to, new_at)?);
         let (new, is_folder) = (entry?, self.files.inodes[inode].key.is_some());
@@ -220,8 +265,16 @@ impl Kernel {
         [from, old_at, to, new_at]: [u64; 4],
         flags: u64,
     ) -> Answer {
-        self.flags(flags, AT_SYMLINK_FOLLOW)?;
-        let ((_, inode), place) = (self.entry(from, old_at)?, self.place(to, new_at)?);
+        let of_link =
+            if known_flags(flags, AT_SYMLINK_FOLLOW)? == 0 { AT_SYMLINK_NOFOLLOW } else { 0 };
+        let Node::Inode(inode) = self.existing(from, old_at, of_link as u64)? else {
+            return fail(Errno::EXDEV);
+        };
+        require(
+            self.files.inodes[inode].names.iter().all(|it| Entry::of(it).is_some()),
+            Errno::ENOENT,
+        )?;
+        let place = self.place(to, new_at)?;
         let (new, handle) =
             (require(place.node.is_none(), Errno::EEXIST).and(place.entry)?, self.handle_of(inode));
         require(self.files.inodes[inode].key.is_none(), Errno::EPERM)?;
@@ -239,13 +292,13 @@ impl Kernel {
     pub(in crate::kernel) fn list(&mut self, descriptor: u64, to: u64, most: u32) -> Answer {
         let node = self.node_of(descriptor)?;
         require(self.is_folder(&node), Errno::ENOTDIR)?;
-        if self.table.get(descriptor)?.position == 0 {
-            let dots = [".", ".."].map(|name| (name.to_owned(), 1, true));
-            self.table.get(descriptor)?.entries =
+        if self.object(descriptor)?.position == 0 {
+            let dots = [".", ".."].map(|name| (name.to_owned(), 1, DT_DIR));
+            self.object(descriptor)?.entries =
                 dots.into_iter().chain(self.entries_of(&node)).zip(1..).map(record).collect();
         }
 
-        let (object, mut bytes) = (self.table.get(descriptor)?, Vec::new());
+        let (object, mut bytes) = (self.object(descriptor)?, Vec::new());
         while let Some(next) = object.entries.get(object.position as usize) {
             if bytes.len() + next.len() > most as usize {
                 require(!bytes.is_empty(), Errno::EINVAL)?;
@@ -257,35 +310,42 @@ impl Kernel {
         self.put(to, &bytes).map(|_| bytes.len() as u64)
     }
 
-    /// Each name with its number, and whether it is a folder. Linux promises no order, so those of
+    /// Each name with its number and its type. Linux promises no order, so those of
     /// the disk have a drawn one.
-    fn entries_of(&self, folder: &Node) -> Vec<(String, u64, bool)> {
+    fn entries_of(&self, folder: &Node) -> Vec<(String, u64, u8)> {
         let mut entries = Vec::new();
         if let Node::Inode(folder) = folder {
             let all = self.files.inodes[*folder].entries.iter();
             entries.extend(all.map(|(name, inode)| {
-                (name.clone(), *inode as u64 + 1, self.is_folder(&Node::Inode(*inode)))
+                (name.clone(), *inode as u64 + 1, (self.mode_of(&Node::Inode(*inode)) >> 12) as u8)
             }));
-            entries
-                .sort_by_key(|(_, number, _)| squall_entropy::v1::mix(self.pid, *number, 0, 0, 0));
+            entries.sort_by_key(|(_, number, _)| {
+                squall_entropy::v1::mix(self.first, *number, 0, 0, 0)
+            });
         } else if let Node::Real(real) = folder {
             let all = std::fs::read_dir(&real.path).into_iter().flatten().flatten();
             entries.extend(all.filter_map(|entry| {
-                Some((entry.file_name().into_string().ok()?, 1, entry.file_type().ok()?.is_dir()))
+                let kind = match entry.file_type().ok()? {
+                    kind if kind.is_symlink() => DT_UNKNOWN,
+                    kind if kind.is_dir() => DT_DIR,
+                    _ => DT_REG,
+                };
+                Some((entry.file_name().into_string().ok()?, 1, kind))
             }));
             entries.sort();
+        } else if let Node::Folder(_, names) = folder {
+            entries.extend(names.iter().map(|name| (name.clone(), 1, DT_LNK)));
         }
         entries
     }
 }
 
 /// An entry as a `linux_dirent64`.
-fn record(((name, number, is_folder), next): ((String, u64, bool), u64)) -> Vec<u8> {
+fn record(((name, number, kind), next): ((String, u64, u8), u64)) -> Vec<u8> {
+    let name = to_bytes(&name);
     let len = (20 + name.len()).next_multiple_of(8);
-    let kind = if is_folder { DT_DIR } else { DT_REG };
     let mut bytes =
-        [&words(&[number, next])[..], &(len as u16).to_le_bytes(), &[kind], name.as_bytes()]
-            .concat();
+        [&words(&[number, next])[..], &(len as u16).to_le_bytes(), &[kind], &name].concat();
     bytes.resize(len, 0);
     bytes
 }

@@ -1,5 +1,4 @@
-//! Locks of files. A machine has one process, so only the locks of different open files can
-//! conflict. Those of POSIX never do.
+//! Locks of files. Those of POSIX belong to a process, and all others to an open file.
 
 use std::ops::Range;
 
@@ -7,7 +6,8 @@ use nix::errno::Errno;
 use nix::libc::*;
 
 use super::Node;
-use crate::kernel::descriptors::Id;
+use crate::kernel::descriptors::{Id, Kind};
+use crate::kernel::processes::ProcessId;
 use crate::kernel::{Answer, Break, Kernel, NEVER, Wait, fail};
 use crate::tracer::words;
 
@@ -17,10 +17,16 @@ const END: u64 = i64::MAX as u64;
 /// The locks of `flock` are apart from all others, so they have a place after the end.
 const WHOLE_FILE: Range<u64> = END..END + 1;
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Owner {
+    Object(Id),
+    Process(ProcessId),
+}
+
 #[derive(Clone)]
 pub(super) struct Lock {
     inode: usize,
-    owner: Id,
+    owner: Owner,
     bytes: Range<u64>,
     kind: i32,
 }
@@ -32,7 +38,7 @@ impl Lock {
             && other.bytes.start < self.bytes.end
     }
 
-    const fn conflicts(&self, held: &Self) -> bool {
+    fn conflicts(&self, held: &Self) -> bool {
         self.kind != F_UNLCK
             && self.owner != held.owner
             && self.overlaps(held)
@@ -49,7 +55,8 @@ impl Kernel {
             _ => return fail(Errno::EINVAL),
         };
         let Node::Inode(inode) = self.node_of(descriptor)? else { return Ok(0) };
-        let lock = Lock { inode, owner: self.table.id(descriptor)?, bytes: WHOLE_FILE, kind };
+        let lock =
+            Lock { inode, owner: Owner::Object(self.id(descriptor)?), bytes: WHOLE_FILE, kind };
         // Linux gives the old lock up first.
         self.lock(Lock { kind: F_UNLCK, ..lock.clone() }, false)?;
         self.lock(lock, operation & LOCK_NB == 0)
@@ -61,8 +68,8 @@ impl Kernel {
         command: i32,
         at: u64,
     ) -> Answer {
-        let ([head, start, len], node) = (self.guest.read_words(at)?, self.node_of(descriptor)?);
-        let origin = [0, self.table.get(descriptor)?.position, self.len_of(&node)]
+        let ([head, start, len], node) = (self.guest().read_words(at)?, self.node_of(descriptor)?);
+        let origin = [0, self.object(descriptor)?.position, self.len_of(&node)]
             .get(usize::from((head >> 16) as u16))
             .copied();
         let start = origin
@@ -78,20 +85,29 @@ impl Kernel {
             return fail(Errno::EINVAL);
         };
 
+        let is_of_posix = matches!(command, F_GETLK | F_SETLK | F_SETLKW);
+        let mode = self.object(descriptor)?.flags & O_ACCMODE;
         let lock = Lock {
             inode,
-            owner: self.table.id(descriptor)?,
+            owner: if is_of_posix {
+                Owner::Process(self.pid)
+            } else {
+                Owner::Object(self.id(descriptor)?)
+            },
             bytes: start.min(end)..start.max(end),
             kind,
         };
 
         match (command, self.files.locks.iter().find(|held| lock.conflicts(held))) {
             (F_GETLK | F_OFD_GETLK, None) => self.put(at, &(F_UNLCK as i16).to_le_bytes()),
-            (F_GETLK | F_OFD_GETLK, Some(Lock { bytes, kind, .. })) => {
+            (F_GETLK | F_OFD_GETLK, Some(Lock { bytes, kind, owner, .. })) => {
+                let pid = if let Owner::Process(pid) = owner { *pid } else { u32::MAX.into() };
                 let len = if bytes.end == END { 0 } else { bytes.end - bytes.start };
-                self.put(at, &words(&[*kind as u64, bytes.start, len, u32::MAX.into()]))
+                self.put(at, &words(&[*kind as u64, bytes.start, len, pid]))
             }
-            (F_SETLK | F_SETLKW, None) => Ok(0),
+            _ if matches!((kind, mode), (F_RDLCK, O_WRONLY) | (F_WRLCK, O_RDONLY)) => {
+                fail(Errno::EBADF)
+            }
             _ => self.lock(lock, matches!(command, F_SETLKW | F_OFD_SETLKW)),
         }
     }
@@ -114,8 +130,21 @@ impl Kernel {
         Ok(0)
     }
 
-    pub(super) fn unlock_all(&mut self, owner: Id) {
-        if self.files.locks.extract_if(.., |lock| lock.owner == owner).count() > 0 {
+    /// A process loses its locks of a file when it closes any descriptor of it.
+    pub(in crate::kernel) fn unlock_for_process(&mut self, closed: Id) {
+        if let Kind::File(Node::Inode(inode)) = self.objects.get(closed).kind {
+            self.unlock_all(inode, Owner::Process(self.pid));
+        }
+    }
+
+    pub(super) fn unlock_all(&mut self, inode: usize, owner: Owner) {
+        if self
+            .files
+            .locks
+            .extract_if(.., |lock| (lock.inode, lock.owner) == (inode, owner))
+            .count()
+            > 0
+        {
             self.wake(Wait::Change);
         }
     }

@@ -1,31 +1,42 @@
-//! The sockets of a process: ports, listeners, and the way of each segment to its connection.
+//! The sockets of a machine: ports, listeners, and the way of each segment to its connection.
 //!
 //! Read next: `tcp`, one connection, and `calls`, which translates the arguments of calls.
 
 mod calls;
+mod interfaces;
+mod messages;
 mod options;
 mod segment;
 mod tcp;
+mod unix;
 
 use core::net::{Ipv4Addr, SocketAddrV4};
 use std::collections::{BTreeMap, VecDeque};
 
-use bytes::Bytes;
+use bytes::{Buf as _, Bytes};
 use nix::errno::Errno;
 use nix::libc::*;
 use squall_entropy::Stream;
 
-use self::options::{Key, Options};
+use self::options::Options;
 use self::segment::Kind;
 pub use self::segment::Segment;
-use self::tcp::{State, Tcp};
+use self::tcp::{PACKET_BYTES, State, Tcp};
+pub(super) use self::unix::{LocalSocket, UnixAddress};
 use super::polling::{Edges, when};
+use super::scheduler::one_of;
 use super::{Answer, Kernel, NEVER, fail, require};
 
-/// The payload of a packet on Ethernet. Half of the longer writes arrive in two parts.
-const PACKET_BYTES: usize = 1_448;
+/// A start draws one of each for its sockets. Linux begins with 16 KiB and 128 KiB, and lets
+/// buffers grow with the traffic.
+const SEND_BYTES: [u64; 4] = [16 << 10, 45 << 10, 85 << 10, 1 << 20];
+const RECEIVE_BYTES: [u64; 3] = [64 << 10, 128 << 10, 1 << 20];
 
-/// In a third of the processes, one of this many shorter writes does too.
+/// `net.core.somaxconn`.
+pub(super) const BACKLOG_MAX: usize = 4_096;
+
+/// Half of the writes of more than a packet arrive in two parts. In a third of the starts, one of
+/// this many shorter writes does too.
 const SPLIT_ONE_IN: u64 = 16;
 
 #[derive(Clone, Default)]
@@ -38,6 +49,7 @@ struct Socket {
     tcp: Option<Tcp>,
     /// If it listens: the connections that wait for `accept`, and the number of all so far.
     backlog: Option<(VecDeque<u64>, u64)>,
+    backlog_max: usize,
     /// The listener that has made it, until it is accepted.
     listener: Option<u64>,
     /// True once `connect` has reported its success.
@@ -52,6 +64,7 @@ pub(super) struct Network {
     pub nodes: u64,
     draws: Stream,
     splits: bool,
+    first_options: Options,
     sockets: BTreeMap<u64, Socket>,
     made: u64,
     pub outgoing: Vec<Segment>,
@@ -72,16 +85,24 @@ impl Socket {
 }
 
 impl Network {
-    pub fn new(address: Ipv4Addr, nodes: u64, mut draws: Stream) -> Self {
+    /// The connections of the last start continue until they have delivered their bytes.
+    pub fn new(address: Ipv4Addr, nodes: u64, mut draws: Stream, last: Option<Self>) -> Self {
+        let (sockets, made, outgoing) =
+            last.map(|it| (it.sockets, it.made, it.outgoing)).unwrap_or_default();
+        let first_options = Options::with_buffers(
+            one_of(&mut draws, &SEND_BYTES),
+            one_of(&mut draws, &RECEIVE_BYTES),
+        );
         let splits = draws.below(3) == 0;
         Self {
             address,
             nodes,
             draws,
             splits,
-            sockets: BTreeMap::new(),
-            made: 0,
-            outgoing: Vec::new(),
+            first_options,
+            sockets,
+            made,
+            outgoing,
             has_changed: false,
         }
     }
@@ -142,29 +163,45 @@ impl Network {
         }
     }
 
-    fn receive(&mut self, segment: &Segment, now_ns: u64) {
+    pub fn receive(&mut self, segment: &Segment, now_ns: u64) {
         let known = self
             .sockets
             .iter()
             .find(|(_, socket)| socket.tcp.as_ref().is_some_and(|tcp| tcp.fits(segment)));
-        match known.map(|(number, _)| *number).or_else(|| self.admit(segment, now_ns)) {
-            Some(number) => self
-                .with_tcp(number, now_ns, &mut |tcp, out| tcp.take(segment.clone(), now_ns, out)),
-            None => segment.refusal().into_iter().for_each(|reset| self.send(reset, now_ns)),
+        let number = match known.map(|(number, _)| *number) {
+            Some(known) => Some(known),
+            None => match self.listener_for(segment) {
+                Some(listener) => self.admit(listener, segment, now_ns),
+                None => {
+                    return segment
+                        .refusal()
+                        .into_iter()
+                        .for_each(|reset| self.send(reset, now_ns));
+                }
+            },
+        };
+        if let Some(number) = number {
+            self.with_tcp(number, now_ns, &mut |tcp, out| tcp.take(segment.clone(), now_ns, out));
         }
     }
 
-    /// Makes a socket for a new connection, if one listens.
-    fn admit(&mut self, segment: &Segment, now_ns: u64) -> Option<u64> {
-        let listens = |socket: &Socket| {
-            segment.kind == Kind::Connect && socket.backlog.is_some() && socket.has(segment.to)
-        };
-        let (number, listener) = self.sockets.iter().find(|(_, socket)| listens(socket))?;
+    /// With `SO_REUSEPORT`, several listeners share the connections.
+    fn listener_for(&self, segment: &Segment) -> Option<u64> {
+        let all = self.numbers(&|it| {
+            segment.kind == Kind::Connect && it.backlog.is_some() && it.has(segment.to)
+        });
+        all.get(((segment.connection[0] >> 1) as usize).checked_rem(all.len())?).copied()
+    }
+
+    /// Makes a socket for a new connection. With a full backlog, the other end has to try again.
+    fn admit(&mut self, number: u64, segment: &Segment, now_ns: u64) -> Option<u64> {
+        let listener = &self.sockets[&number];
+        listener.backlog.as_ref().filter(|(waiting, _)| waiting.len() <= listener.backlog_max)?;
         let (connection, options) =
             ([segment.connection[0], self.draws.u64() | 1], listener.options.clone());
         let tcp =
-            Some(Tcp::new([segment.to, segment.from], connection, options.timeouts(), now_ns));
-        let (family, local, listener) = (listener.family, Some(segment.to), Some(*number));
+            Some(Tcp::new([segment.to, segment.from], connection, options.settings(), now_ns));
+        let (family, local, listener) = (listener.family, Some(segment.to), Some(number));
         Some(self.add(Socket {
             family,
             local,
@@ -224,7 +261,7 @@ impl Network {
         let (connection, socket) = ([self.draws.u64(), 0], self.socket(number));
         socket.local = Some(local);
         socket.tcp = (!socket.is_udp)
-            .then(|| Tcp::new([local, remote], connection, socket.options.timeouts(), now_ns));
+            .then(|| Tcp::new([local, remote], connection, socket.options.settings(), now_ns));
         self.with_tcp(number, now_ns, &mut |tcp, out| out.push(tcp.signal(Kind::Connect)));
         Ok(())
     }
@@ -237,7 +274,10 @@ impl Network {
             tcp.error.take().map_or(Ok(()), fail)?;
             require(tcp.state == State::Broken || *reads_no_more, Errno::EAGAIN)?;
         }
-        let bytes = super::streams::take(&mut tcp.unread, most, flags);
+        let bytes = Bytes::copy_from_slice(&tcp.unread[..tcp.unread.len().min(most as usize)]);
+        if flags & MSG_PEEK == 0 {
+            tcp.unread.advance(bytes.len());
+        }
         self.with_tcp(number, now_ns, &mut |tcp, out| tcp.flush(now_ns, out));
         Ok(bytes)
     }
@@ -299,8 +339,8 @@ impl Network {
             .collect()
     }
 
-    pub fn option(&self, number: u64, key: Key) -> u64 {
-        self.sockets[&number].options.get(key)
+    pub fn close_all(&mut self, now_ns: u64) {
+        self.numbers(&|it| !it.is_closed).into_iter().for_each(|number| self.close(number, now_ns));
     }
 
     pub fn unread(&self, number: u64) -> usize {
@@ -366,12 +406,5 @@ impl Kernel {
             self.network
                 .with_tcp(number, self.now_ns, &mut |tcp, _| tcp.break_with(Errno::ECONNRESET));
         }
-    }
-
-    /// The segments that close all connections if the process ends now.
-    pub fn farewells(&self) -> Vec<Segment> {
-        let mut network = self.network.clone();
-        self.network.sockets.keys().for_each(|number| network.close(*number, self.now_ns));
-        network.outgoing
     }
 }

@@ -6,6 +6,7 @@ use std::fmt;
 use bytes::Bytes;
 use squall_core::story::excerpt;
 use squall_raft::process::{HashEncode, Label, Lane, MessageLabel, Sink};
+use squall_raft::types::NodeId;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
@@ -48,12 +49,27 @@ impl Segment {
         }
     }
 
-    /// The answer of a machine that has no socket for it.
+    /// Returns whether a client has sent it.
     #[must_use]
-    pub fn refusal(&self) -> Option<Self> {
+    pub const fn is_from_client(&self) -> bool {
+        matches!(self.from.ip().octets(), [127, 1, 1, _])
+    }
+
+    /// The node of the world that has its receiver, among this many servers. It is 0 if none has.
+    #[must_use]
+    pub const fn node(&self, servers: u64) -> NodeId {
+        NodeId(match self.to.ip().octets() {
+            [127, 1, 0, node] if node as u64 <= servers => node as u64,
+            _ if self.client().is_some() => servers + 1,
+            _ => 0,
+        })
+    }
+
+    /// The answer of a machine that has no socket for it.
+    pub(super) fn refusal(&self) -> Option<Self> {
         let reset =
             Self { from: self.to, to: self.from, kind: Kind::Reset, bytes: Bytes::new(), ..*self };
-        (!matches!(self.kind, Kind::Reset | Kind::Ack)).then_some(reset)
+        (self.kind != Kind::Reset).then_some(reset)
     }
 }
 

@@ -13,8 +13,8 @@ use super::segment::{Kind, Segment};
 use crate::kernel::polling::Edges;
 use crate::kernel::{MS, NEVER, SECOND};
 
-/// The size of the buffer for each direction.
-pub(super) const BUFFER_BYTES: u64 = 256 << 10;
+/// The payload of a packet on Ethernet.
+pub(super) const PACKET_BYTES: usize = 1_448;
 const SEGMENT_BYTES: u64 = 32 << 10;
 
 const ACK_DELAY_NS: u64 = 40 * MS;
@@ -34,9 +34,11 @@ pub(super) enum State {
     Broken,
 }
 
-/// The times after which an end doubts the other one.
+/// The buffers of an end, and the times after which it doubts the other one.
 #[derive(Clone, Copy)]
-pub(super) struct Timeouts {
+pub(super) struct Settings {
+    pub send_bytes: u64,
+    pub receive_bytes: u64,
     /// The silence before a keepalive, and before the connection breaks.
     pub probe_ns: u64,
     pub silence_ns: u64,
@@ -53,7 +55,7 @@ pub(super) struct Tcp {
     /// The error that the next call reports.
     pub error: Option<Errno>,
     pub edges: Edges,
-    pub timeouts: Timeouts,
+    pub settings: Settings,
     /// The written bytes from the place `acknowledged` on.
     pub unacknowledged: BytesMut,
     acknowledged: u64,
@@ -70,6 +72,8 @@ pub(super) struct Tcp {
     offered: u64,
     heard_ns: u64,
     ack_ns: u64,
+    /// The place that the last segment from here has acknowledged.
+    confirmed: u64,
     repeat_ns: u64,
     repetitions: u64,
     waits_since_ns: u64,
@@ -80,7 +84,7 @@ impl Tcp {
     pub fn new(
         [local, remote]: [SocketAddrV4; 2],
         connection: [u64; 2],
-        timeouts: Timeouts,
+        settings: Settings,
         now_ns: u64,
     ) -> Self {
         Self {
@@ -90,12 +94,12 @@ impl Tcp {
             connection,
             error: None,
             edges: Edges::default(),
-            timeouts,
+            settings,
             unacknowledged: BytesMut::new(),
             acknowledged: 0,
             sent: 0,
             end: None,
-            window_end: BUFFER_BYTES,
+            window_end: 0,
             unread: BytesMut::new(),
             received: 0,
             early: BTreeMap::new(),
@@ -103,6 +107,7 @@ impl Tcp {
             offered: 0,
             heard_ns: now_ns,
             ack_ns: NEVER,
+            confirmed: 0,
             repeat_ns: now_ns + SECOND,
             repetitions: 0,
             waits_since_ns: now_ns,
@@ -121,7 +126,7 @@ impl Tcp {
 
     /// A segment without bytes. It acknowledges all that has arrived.
     pub fn signal(&mut self, kind: Kind) -> Segment {
-        (self.ack_ns, self.offered) = (NEVER, self.own_window_end());
+        (self.ack_ns, self.confirmed, self.offered) = (NEVER, self.received, self.own_window_end());
         let Self {
             local: from,
             remote: to,
@@ -135,11 +140,15 @@ impl Tcp {
     }
 
     fn own_window_end(&self) -> u64 {
-        self.received - self.unread.len() as u64 + BUFFER_BYTES
+        self.offered.max(self.received - self.unread.len() as u64 + self.settings.receive_bytes)
     }
 
     pub fn room(&self) -> u64 {
-        if self.state == State::Open { BUFFER_BYTES - self.unacknowledged.len() as u64 } else { 0 }
+        if self.state == State::Open {
+            self.settings.send_bytes.saturating_sub(self.unacknowledged.len() as u64)
+        } else {
+            0
+        }
     }
 
     pub fn shut(&mut self) {
@@ -186,7 +195,8 @@ impl Tcp {
                 (now_ns + REPEAT_NS, 0, now_ns);
         }
 
-        if self.ack_ns <= now_ns || self.own_window_end() >= self.offered + SEGMENT_BYTES {
+        let worth_telling = SEGMENT_BYTES.min(self.settings.receive_bytes / 2);
+        if self.ack_ns <= now_ns || self.own_window_end() >= self.offered + worth_telling {
             out.push(self.signal(Kind::Ack));
         }
     }
@@ -224,7 +234,11 @@ impl Tcp {
     fn take_bytes(&mut self, segment: Segment, now_ns: u64) {
         let is_plain =
             segment.kind == Kind::Data && segment.offset == self.received && self.early.is_empty();
-        self.ack_ns = self.ack_ns.min(if is_plain { now_ns + ACK_DELAY_NS } else { now_ns });
+        // As on Linux, two full packets are acknowledged at once.
+        let is_short =
+            (self.received - self.confirmed) as usize + segment.bytes.len() < 2 * PACKET_BYTES;
+        self.ack_ns =
+            self.ack_ns.min(if is_plain && is_short { now_ns + ACK_DELAY_NS } else { now_ns });
         self.early.insert(segment.offset, segment);
         while let Some(next) = self.early.first_entry().filter(|next| *next.key() <= self.received)
         {
@@ -243,7 +257,7 @@ impl Tcp {
     pub fn deadline_ns(&self) -> u64 {
         match self.repeat_ns {
             _ if self.is_over() => NEVER,
-            NEVER => self.ack_ns.min(self.heard_ns.saturating_add(self.timeouts.probe_ns)),
+            NEVER => self.ack_ns.min(self.heard_ns.saturating_add(self.settings.probe_ns)),
             repeat_ns => self.ack_ns.min(repeat_ns),
         }
     }
@@ -255,7 +269,7 @@ impl Tcp {
         }
         let is_idle = self.state == State::Open && self.sent == self.acknowledged;
         if now_ns - self.waits_since_ns
-            >= if is_idle { self.timeouts.silence_ns } else { self.timeouts.unanswered_ns }
+            >= if is_idle { self.settings.silence_ns } else { self.settings.unanswered_ns }
         {
             return self.break_with(Errno::ETIMEDOUT);
         }
