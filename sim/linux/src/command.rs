@@ -24,7 +24,7 @@ const ENVIRONMENT: [&str; 8] = [
 
 /// The real files that each program may read: libraries, interpreters, time zones and certificates
 /// of CAs.
-const SYSTEM: [&str; 9] = [
+const SYSTEM: [&str; 11] = [
     "/usr",
     "/lib",
     "/lib64",
@@ -34,6 +34,8 @@ const SYSTEM: [&str; 9] = [
     "/etc/ld.so.cache",
     "/etc/ssl/certs",
     "/etc/alternatives",
+    "/etc/services",
+    "/etc/protocols",
 ];
 
 /// Debian keeps a part of each Java there, with its version after this.

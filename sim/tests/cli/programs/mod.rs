@@ -5,6 +5,7 @@
 
 #[path = "../../harness/impossible.rs"]
 mod impossible;
+mod linux;
 mod verdicts;
 
 use std::io::{BufRead as _, BufReader};
@@ -62,7 +63,7 @@ fn expect(folder: &Folder, line: &str, code: i32, words: &str) -> Said {
 
 #[test]
 fn calls_do_the_same_as_on_linux() {
-    for program in ["files", "sockets", "waiting", "threads"] {
+    for program in ["files", "sockets", "waiting", "threads", "machine", "processes"] {
         let Some(folder) = with(program, program) else { return };
         let real = Said::new(
             &Command::new(folder.path(program)).current_dir(folder.path("")).output().unwrap(),
@@ -124,7 +125,8 @@ fn planted_bugs_are_found() {
             "run programs/short --seeds 500 --fail-fast --shrink 0 --node './counter serve {bug}' \
              {CLIENT} {options}"
         );
-        expect(&folder, &line, code, "is violated");
+        let said = expect(&folder, &line, code, "is violated");
+        assert_eq!(said.err.contains("needs the weaker promises"), bug == "well", "{said:?}");
     }
 
     let hunt = format!(
@@ -162,7 +164,8 @@ fn crash_points_show_a_missing_sync_of_a_folder() {
     );
     expect(
         &folder,
-        "crashpoints once.ron --seed 1 --node './counter alone no-folder-sync'",
+        "crashpoints once.ron --seed 1 --node './counter alone no-folder-sync' --file-system \
+         ordered",
         10,
         "the sum is behind",
     );
@@ -172,7 +175,9 @@ fn crash_points_show_a_missing_sync_of_a_folder() {
 fn seeds_repeat_across_processes_and_jobs() {
     let Some(folder) = with("counter", "seeds") else { return };
     let seeds = if squall_effort::is_nightly() { 1_000 } else { 4 };
-    let programs = format!("--node './counter serve well' {CLIENT}");
+    // The ids of two processes decide the times of the history.
+    folder.write("start", "#!/bin/sh\ntrue & sleep 0.1$! | cat\n./counter serve well\n");
+    let programs = format!("--file counter --node ./start {CLIENT}");
     let all = expect(
         &folder,
         &format!("run programs/short --seeds {seeds} --jobs 3 --json --history-out all {programs}"),
@@ -201,10 +206,14 @@ fn seeds_repeat_across_processes_and_jobs() {
 fn each_way_to_end_a_run_has_its_code_and_its_sentence() {
     let Some(folder) = with("misfit", "ends") else { return };
     let ends = [
-        ("./misfit fork", 18, "calls `clone` to fork"),
-        ("./misfit io_uring", 18, "calls `io_uring_setup`"),
-        ("./misfit udp", 18, "on a UDP socket"),
-        ("./misfit mapping", 18, "shared writable mapping"),
+        ("./misfit forks", 18, "for more than 200 processes"),
+        ("./misfit x32", 18, "build it for x86-64"),
+        ("./misfit random", 0, "pass"),
+        ("./misfit io_uring", 0, "as on an older kernel: `io_uring_setup`"),
+        ("./misfit option", 0, "as on an older kernel: `getsockopt` TCP_INFO"),
+        ("./misfit option needed", 12, "SIGABRT\n  optional calls that failed"),
+        ("./misfit udp", 18, "on a UDP socket\n  it printed: last words\n  next: "),
+        ("./misfit mapping", 18, "maps files with more than 256 MiB"),
         ("./misfit flag", 18, "with the flag 0x2000"),
         ("./misfit loop", 18, "without a system call"),
         ("./misfit output", 18, "prints without end"),
@@ -230,6 +239,7 @@ fn each_way_to_end_a_run_has_its_code_and_its_sentence() {
         );
     }
 
+    expect(&folder, "replay calm.ron --trace --node './misfit udp'", 18, "n1 prints: last words");
     expect(
         &folder,
         "run calm.ron --seed 1 --node './misfit open a/b' --file calm.ron=a/b",
