@@ -246,6 +246,9 @@ impl Machine {
                 Output::Listens(address) => out.observe(Report::Listens(number, address)),
                 Output::Declined(call) => out.observe(Report::Declined(number, call)),
                 Output::Child(what) => out.observe(Report::Child(number, what)),
+                Output::ChildEnded(name, exit) => {
+                    out.observe(Report::ChildEnded(number, name, exit))
+                }
                 Output::Exit(its) => exit = Some(its),
             }
         }

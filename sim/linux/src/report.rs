@@ -35,8 +35,10 @@ pub enum Report {
     Listens(u8, SocketAddrV4),
     /// An optional call has failed as on an older kernel.
     Declined(u8, String),
-    /// A sentence about a `fork`, an `exec`, or the end of a child.
+    /// A sentence about a `fork` or an `exec`.
     Child(u8, String),
+    /// A process with this name has ended, which is not its first one.
+    ChildEnded(u8, String, Exit),
     /// A server has read its disk, as far as one can tell: it waits for something else.
     Idle,
     /// Its first process has ended.
@@ -93,6 +95,7 @@ impl Described for Machine {
                 format!("{}calls {call}, which fails as on an older kernel", subject(*number))
             }
             Report::Child(number, what) => subject(*number) + &what.replace(char::is_control, " "),
+            Report::ChildEnded(number, name, exit) => format!("{}{name} {exit}", subject(*number)),
             Report::Role(role, 0) => format!("is {role}"),
             Report::Role(role, term) => format!("is {role} of term {term}"),
             Report::Listens(number, address) => format!("{}listens on {address}", subject(*number)),
@@ -114,7 +117,7 @@ impl Described for Machine {
                 Gist::Routine
             }
             Report::Declined(..) => Gist::Routine,
-            Report::Line(..) | Report::Child(..) => Gist::Printed,
+            Report::Line(..) | Report::Child(..) | Report::ChildEnded(..) => Gist::Printed,
             _ => Gist::Rare,
         }
     }

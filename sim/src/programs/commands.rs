@@ -37,6 +37,8 @@ pub(super) struct Template {
     command: Command,
     /// The name of its executable or script.
     pub name: String,
+    /// A script below the working folder is copied, so that it finds the other files beside itself.
+    copied: Option<String>,
 }
 
 impl Seat {
@@ -129,9 +131,12 @@ impl Template {
             executable(arguments.first().map_or("", String::as_str)).map_err(|why| refuse(&why))?;
         let (name, mut shared) =
             (text(Path::new(script.file_name().unwrap_or_default())), files_of(&script));
-        arguments[0] = text(&script);
+        let (given, mut copied) = (std::mem::replace(&mut arguments[0], text(&script)), None);
         if let Some(interpreter) = interpreter_of(&script).map_err(|why| refuse(&why))? {
             shared.extend(files_of(Path::new(&interpreter[0])));
+            if given.contains('/') && !given.starts_with('/') && !given.contains("..") {
+                (arguments[0], copied) = (given.clone(), Some(given));
+            }
             arguments.splice(..0, interpreter);
         }
 
@@ -145,7 +150,7 @@ impl Template {
 
         let command = Command { path: arguments[0].clone(), arguments, environment, shared };
         command.probe().map_err(|why| format!("`{line}` {why}"))?;
-        Ok(Self { command, name })
+        Ok(Self { command, name, copied })
     }
 
     pub fn knows_other_nodes(&self) -> bool {
@@ -226,9 +231,10 @@ pub(super) fn first_disk(
     templates: &[&[Template]],
     model: Model,
 ) -> Result<Disk, String> {
-    let folders = templates.concat().into_iter().flat_map(|it| it.command.first_folders());
+    let templates = templates.concat();
+    let folders = templates.iter().flat_map(|it| it.command.first_folders());
     let mut files = Vec::from_iter(folders.map(|folder| (folder, Bytes::new())));
-    for file in &options.file {
+    for file in options.file.iter().chain(templates.iter().flat_map(|it| &it.copied)) {
         let (from, to) = file.split_once('=').unwrap_or((file, file));
         let mut place = PathBuf::from(if to.starts_with('/') { "/" } else { HOME });
         to.split('/')

@@ -38,6 +38,11 @@ const SIGABRT: i32 = 6;
 /// SIGBUS, SIGFPE and SIGSEGV. No program ends itself with these on purpose.
 const CRASHES: [i32; 3] = [7, 8, 11];
 
+/// A shell exits with these codes if it cannot start a command. If that dies of a signal, it exits
+/// with the second number plus the signal.
+const NOT_STARTED: [u8; 2] = [126, 127];
+const SIGNALLED: i32 = 128;
+
 /// A server that waits for nothing but its disk counts as recovered after this many operations.
 const RECOVERY_OPERATIONS_MAX: u64 = 12;
 
@@ -63,6 +68,8 @@ pub(super) struct Judge {
     pub reports_progress: bool,
     /// The classes of excused exceptions that are no errors of a connection.
     pub unusual_errors: BTreeSet<String>,
+    /// The ends of children that may hide a mistake, although only their parents judge them.
+    pub child_ends: BTreeSet<String>,
     /// The optional calls that have failed.
     pub declined: BTreeSet<String>,
     /// The last client that has failed, and the addresses of the servers. They may explain a lack
@@ -86,6 +93,8 @@ struct Process {
     reader: uncaught::Reader,
     /// The last uncaught error that was excused.
     error: Option<Uncaught>,
+    /// The last child that has crashed or aborted, with its signal.
+    crashed_child: Option<(String, i32)>,
 }
 
 impl Judge {
@@ -111,6 +120,7 @@ impl Judge {
             reports_progress: false,
             unusual_errors: BTreeSet::new(),
             leaders: BTreeMap::new(),
+            child_ends: BTreeSet::new(),
         }
     }
 
@@ -289,8 +299,31 @@ impl Judge {
         }
     }
 
+    fn child_ended(&mut self, who: Who, name: &str, exit: &Exit) {
+        match *exit {
+            Exit::Signal(signal) if signal == SIGABRT || CRASHES.contains(&signal) => {
+                self.process(who).crashed_child = Some((name.to_owned(), signal));
+                self.child_ends.insert(format!("{} {exit}", without_id(name)));
+            }
+            Exit::Code(code) if NOT_STARTED.contains(&code) => {
+                self.child_ends.insert(format!("{} cannot start a command", without_id(name)));
+            }
+            _ => {}
+        }
+    }
+
     fn ended(&mut self, who @ (node, client): Who, ending: &Ending, at_ns: u64) {
         let Ending { exit, missed, children, .. } = ending;
+        // A script that passes its child's crash on is judged as that child.
+        let passes_on =
+            |signal: i32| matches!(*exit, Exit::Code(it) if i32::from(it) == SIGNALLED + signal);
+        let (subject, exit) = match self.process(who).crashed_child.take() {
+            Some((child, signal)) if passes_on(signal) => {
+                (format!("ends with {}, which ", without_id(&child)), &Exit::Signal(signal))
+            }
+            _ => (String::new(), exit),
+        };
+
         let may_end = self.process(who).may_end;
         let error = if let Exit::Code(code) = exit {
             self.process(who).reader.exited(*code, at_ns)
@@ -310,7 +343,7 @@ impl Judge {
             .or(self.processes[&who].error.as_ref())
             .filter(|error| client > 0 && !error.is_assertion());
         self.unusual_errors.extend(last_error.and_then(Uncaught::unusual_class).map(str::to_owned));
-        let what = what + &hint_at_files(missed) + &hint_at_children(exit, children);
+        let what = subject + &what + &hint_at_files(missed) + &hint_at_children(exit, children);
 
         let has_crashed = matches!(exit, Exit::Signal(signal) if CRASHES.contains(signal))
             || error.as_ref().is_some_and(Uncaught::is_memory_fault);
@@ -324,9 +357,12 @@ impl Judge {
             _ if client == 0 && self.sight.has_disk_failed(node) => {
                 Ok(Some(Excuse::HaltAfterDiskFault))
             }
-            // A server that was started in the background would never be tested.
-            Exit::Code(0) if client == 0 && !children.is_empty() && !self.reports_progress => {
-                Err(())
+            // A server that was started in the background has not done its work.
+            Exit::Code(0) if options.client.is_empty() && !children.is_empty() => {
+                let cut_off =
+                    |name: &String| format!("{} ends with the first process", without_id(name));
+                self.child_ends.extend(children.iter().map(cut_off));
+                Ok(None)
             }
             Exit::Code(0) if self.clients.lacks_response(client) => Ok(Some(Excuse::ClientError)),
             Exit::Code(0) if client > 0 || options.client.is_empty() => {
@@ -367,9 +403,13 @@ fn hint_at_files(missed: &[String]) -> String {
         .unwrap_or_default()
 }
 
+fn without_id(process: &str) -> &str {
+    process.rsplit_once('[').map_or(process, |(name, _)| name)
+}
+
 fn hint_at_children(exit: &Exit, children: &[String]) -> String {
     let child = children.first().filter(|_| *exit == Exit::Code(0));
-    let hint = "ends with it; keep a server in the foreground, or end a script with `wait`";
+    let hint = "ends with it; keep a server in the foreground, or end a script with `wait $!`";
     child.map(|child| format!("\n  {child} {hint}")).unwrap_or_default()
 }
 
@@ -414,6 +454,9 @@ impl Observer<Machine> for Judge {
                 }
                 Report::Declined(_, call) => _ = self.declined.insert(call.clone()),
                 Report::Child(..) => {}
+                Report::ChildEnded(client, name, exit) => {
+                    self.child_ended((node, *client), name, exit)
+                }
                 Report::Listens(_, address) => _ = self.listeners.insert(*address),
                 Report::Idle => self.came_up(node),
                 Report::Role(role, term) => {

@@ -223,6 +223,12 @@ impl System for Programs {
             judge.unusual_errors.iter().map(|class| (format!("client_error ({class})"), 1)),
         );
 
+        account.excused.extend(judge.child_ends.iter().map(|end| (format!("child ({end})"), 1)));
+        if !judge.child_ends.is_empty() && commands.is_empty() && model.is_none() {
+            // Neither an exit with 0 nor its survival then shows that a script's program works.
+            account.demand("children", judge.reports_progress);
+        }
+
         for (at, command) in commands.iter().enumerate() {
             account.premise(
                 judge.clients.has_worked(at, commands.len()),

@@ -28,9 +28,13 @@ impl Kernel {
     }
 
     /// Returns whether the current call needs no step, because no other thread can notice it. A
-    /// logger makes such calls, and so does the first `malloc`.
+    /// logger makes such calls, and so does the first `printf`.
     pub(super) const fn is_instant(&self) -> bool {
-        matches!(self.call.number, SYS_getpid | SYS_gettid | SYS_getrandom | SYS_set_robust_list)
+        match self.call.number {
+            SYS_getpid | SYS_gettid | SYS_getrandom | SYS_set_robust_list | SYS_fstat => true,
+            SYS_newfstatat => self.call.arguments[3] as i32 & AT_EMPTY_PATH != 0,
+            _ => false,
+        }
     }
 
     /// The descriptor of the current call, if it is one that may wait.

@@ -12,11 +12,12 @@ use super::files::Node;
 use super::net::UnixAddress;
 use super::pipes::End;
 use super::polling::{Edges, Interest};
+use super::processes::ProcessId;
 use super::time::Timer;
 use super::{Answer, Kernel, decline, fail, known_flags, names, require};
 
 /// The flags that `F_SETFL` changes.
-const CHANGEABLE: i32 = O_APPEND | O_NONBLOCK | O_DIRECT | O_NOATIME;
+const CHANGEABLE: i32 = O_APPEND | O_NONBLOCK | O_ASYNC | O_DIRECT | O_NOATIME;
 
 /// The number of an object. It is never used again.
 pub(super) type Id = u64;
@@ -62,6 +63,8 @@ pub(super) struct Objects {
     pub timers: BTreeMap<Id, Timer>,
     /// The Unix sockets that were bound. Some may be closed.
     pub bound: BTreeMap<UnixAddress, Id>,
+    /// The process that gets an object's SIGIO, and the inputs that it knows of.
+    pub owners: BTreeMap<Id, (ProcessId, u64)>,
     last: Id,
 }
 
@@ -217,12 +220,18 @@ impl Kernel {
             F_SETFD => self.slot(descriptor)?.closes_on_exec = argument as i32 & FD_CLOEXEC != 0,
             F_GETFL => return Ok(self.objects.get(id).flags as u64),
             F_SETFL => {
-                let (new, flags) =
-                    (self.supported_flags(argument, !O_ASYNC)?, &mut self.objects.get(id).flags);
+                let (new, flags) = (argument as i32, &mut self.objects.get(id).flags);
                 *flags = *flags & !CHANGEABLE | new & CHANGEABLE;
             }
             F_GETLK | F_SETLK | F_SETLKW | F_OFD_GETLK | F_OFD_SETLK | F_OFD_SETLKW => {
                 return self.lock_range(descriptor, command, argument);
+            }
+            F_GETOWN => return Ok(self.objects.owners.get(&id).map_or(0, |(owner, _)| *owner)),
+            F_SETOWN
+                if argument as i32 >= 0
+                    && matches!(self.objects.get(id).kind, Kind::Local(_) | Kind::Socket(_)) =>
+            {
+                self.objects.owners.insert(id, (u64::from(argument as u32), 0));
             }
             F_GETPIPE_SZ => return self.pipe_size(id, None),
             F_SETPIPE_SZ => return self.pipe_size(id, Some(argument as u32)),
@@ -240,9 +249,10 @@ impl Kernel {
         let object = &self.objects.all[&self.id(descriptor)?];
         let put_count = |count: u64| self.put(argument, &(count as u32).to_le_bytes());
         match (request, &object.kind) {
-            (FIONBIO, _) => {
-                let flag = if self.guest().read_int(argument)? == 0 { 0 } else { O_NONBLOCK };
-                self.control(descriptor, F_SETFL, (object.flags & !O_NONBLOCK | flag) as u64)
+            (FIONBIO | FIOASYNC, _) => {
+                let flag = if request == FIONBIO { O_NONBLOCK } else { O_ASYNC };
+                let new = if self.guest().read_int(argument)? == 0 { 0 } else { flag };
+                self.control(descriptor, F_SETFL, (object.flags & !flag | new) as u64)
             }
             (FIOCLEX | FIONCLEX, _) => {
                 self.control(descriptor, F_SETFD, (request == FIOCLEX).into())

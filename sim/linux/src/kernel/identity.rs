@@ -138,7 +138,7 @@ impl Kernel {
         bytes
     }
 
-    /// The soft and the hard limit. Only that of descriptors has an effect.
+    /// The soft and the hard limit. Only those of descriptors and of files have an effect.
     pub(super) fn limit(&self, resource: u32) -> [u64; 2] {
         self.own().limits.get(&resource).copied().unwrap_or(match resource {
             RLIMIT_NOFILE => [1_024, 524_288],
@@ -191,7 +191,11 @@ impl Kernel {
                 )
             }
             "/proc/self/maps" => self.guest().stack_mapping(),
-            "/proc/self/cmdline" => self.own().arguments.join("\0") + "\0",
+            "/proc/uptime" => format!("{}.00 0.00\n", self.now_ns / SECOND),
+            "/proc/stat" => {
+                let cores = ["cpu ", "cpu0", "cpu1"].map(|it| format!("{it}{}\n", " 0".repeat(10)));
+                format!("{}btime {}\n", cores.concat(), self.wall_offset_ns / SECOND)
+            }
             "/proc/sys/net/core/somaxconn" => format!("{}\n", super::net::BACKLOG_MAX),
             "/proc/self/auxv" => return Some(self.guest().auxiliary_vector()),
             _ => return None,

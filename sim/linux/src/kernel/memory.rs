@@ -175,7 +175,8 @@ impl Kernel {
     /// `msync`. Without `MS_SYNC`, it promises nothing.
     pub(super) fn sync_mappings(&mut self, address: u64, len: u64, flags: u64) -> Answer {
         let flags = known_flags(flags, MS_SYNC | MS_ASYNC | MS_INVALIDATE)?;
-        require(address.is_multiple_of(PAGE_BYTES), Errno::EINVAL)?;
+        // Linux checks the addresses. No real file is writable, so it syncs nothing.
+        self.pass_on()?;
         let mappings = self.mappings_in(address, len).into_iter().filter(|_| flags & MS_SYNC != 0);
         for mapping in mappings.skip(self.call.done as usize) {
             if let Some(Space::File(inode)) = mapping.space {

@@ -75,8 +75,9 @@ pub(crate) enum Output {
     Listens(SocketAddrV4),
     /// An optional call has failed for the first time.
     Declined(String),
-    /// A sentence about the start or the end of a further process.
+    /// A sentence about a `fork` or an `exec`.
     Child(String),
+    ChildEnded(String, Exit),
     /// The first process has ended, or any process cannot be simulated.
     Exit(Exit),
 }

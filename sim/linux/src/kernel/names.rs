@@ -104,12 +104,12 @@ pub(super) fn socket_option((level, option): (i32, i32)) -> String {
 
 pub(super) fn command(command: i32) -> String {
     const F_SET_RW_HINT: i32 = 1_036;
-    name_of!(command, F_SETOWN F_GETOWN F_SETLEASE F_NOTIFY F_ADD_SEALS F_SET_RW_HINT)
+    name_of!(command, F_SETOWN  F_SETLEASE F_NOTIFY F_ADD_SEALS F_SET_RW_HINT)
         .unwrap_or_else(|| format!("with the command {command}"))
 }
 
 pub(super) fn request(request: u64) -> String {
-    name_of!(request, FIOASYNC TIOCOUTQ TIOCSCTTY FS_IOC_GETFLAGS FS_IOC_GETVERSION BLKSSZGET)
+    name_of!(request,  TIOCOUTQ TIOCSCTTY FS_IOC_GETFLAGS FS_IOC_GETVERSION BLKSSZGET)
         .unwrap_or_else(|| format!("with the request {request:#x}"))
 }
 

@@ -32,6 +32,8 @@ pub(super) struct Channel {
     readers: [u64; 2],
     writers: [u64; 2],
     is_shut: bool,
+    /// True if a socket that wrote to it was closed with unread bytes. One read reports that.
+    is_reset: bool,
     edges: Edges,
 }
 
@@ -154,7 +156,7 @@ impl End {
         let (mut events, mut has_ended, mut is_broken) = (0, false, false);
         if let Some(input) = self.input.as_ref().map(|it| it.borrow()) {
             edges.input += input.edges.input;
-            events |= when(!input.messages.is_empty(), EPOLLIN);
+            events |= when(!input.messages.is_empty(), EPOLLIN) | when(input.is_reset, EPOLLERR);
             has_ended = self.has_ended(&input) && input.writers[1] > 0;
         }
         if let Some(output) = self.output.as_ref().map(|it| it.borrow()) {
@@ -232,6 +234,8 @@ impl Kernel {
     }
 
     pub(super) fn close_end(&mut self, End { input, output, socket }: End) {
+        let has_unread = input.as_ref().is_some_and(|it| it.borrow().len > 0);
+        let resets = has_unread && socket.as_ref().is_some_and(|it| it.kind != SOCK_DGRAM);
         let mut unreachable = socket.and_then(|socket| socket.backlog).unwrap_or_default();
         if let Some(mut input) = input.as_ref().map(|it| it.borrow_mut()) {
             input.readers[0] -= 1;
@@ -241,6 +245,7 @@ impl Kernel {
         }
         if let Some(mut output) = output.as_ref().map(|it| it.borrow_mut()) {
             output.writers[0] -= 1;
+            output.is_reset |= resets;
             output.changed();
         }
         unreachable.into_iter().for_each(|object| self.release(object));
@@ -252,6 +257,7 @@ impl Kernel {
         let end = &*self.end(id)?;
         let mut input = end.input.as_ref().ok_or(Errno::ENOTCONN)?.borrow_mut();
         let Some(first) = input.messages.front() else {
+            require(!std::mem::take(&mut input.is_reset), Errno::ECONNRESET)?;
             return require(end.has_ended(&input), Errno::EAGAIN).map(|()| Message::default());
         };
 

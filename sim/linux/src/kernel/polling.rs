@@ -44,7 +44,7 @@ impl Kernel {
         }
     }
 
-    fn readiness(&self, id: Id) -> Option<(i32, Edges)> {
+    pub(super) fn readiness(&self, id: Id) -> Option<(i32, Edges)> {
         let object = self.objects.all.get(&id)?;
         let mut edges = object.edges;
         let events = match &object.kind {

@@ -230,7 +230,7 @@ impl Kernel {
             return Ok(());
         }
 
-        self.tell(&exit.to_string());
+        self.outputs.extend(self.child_name(self.pid).map(|name| Output::ChildEnded(name, exit)));
         self.leave_memory();
         self.close_where(&|_, _| true);
         self.tell_parent(self.pid, code, status)?;

@@ -45,7 +45,7 @@ const TURN_STEPS: [u64; 3] = [1, 8, 64];
 
 /// And one of these: the time that a sleep of less than a millisecond takes at least, beside other
 /// threads. Runtimes poll with such sleeps, which make half of all calls of Go.
-const SHORT_SLEEPS_NS: [u64; 4] = [MS / 4, 2 * MS, 5 * MS, 5 * MS];
+const SHORT_SLEEPS_NS: [u64; 4] = [MS, 5 * MS, 5 * MS, 5 * MS];
 
 const LATE_SYNC_NS_MAX: u64 = 20 * MS;
 
@@ -195,6 +195,7 @@ impl Kernel {
             self.wake(Wait::Change);
         }
         let last = self.current;
+        self.signal_input();
         self.interrupt_waits()?;
         let Some(thread) = self.pick(last) else { return Ok(false) };
 
@@ -285,7 +286,7 @@ impl Kernel {
     fn resume(&mut self, result: i64) -> Result<(), Exit> {
         let (current, times_ns) = (self.current, [self.now_ns, self.now_ns + self.wall_offset_ns]);
         self.guest_mut().show_time(times_ns)?;
-        let was_real = std::mem::take(&mut self.files.was_real);
+        let was_real = self.files.was_real;
 
         let (mut result, mut quiet_calls, mut prints) = (Some(self.enter_handlers(result)?), 0, 0);
         while quiet_calls < QUIET_CALLS_MAX && prints < PRINTS_MAX {
@@ -311,6 +312,7 @@ impl Kernel {
 
         let (call, thread) = (self.call, self.thread());
         (thread.call, thread.result) = (call, result);
+        self.files.was_real = false;
         if was_real && self.scheduler.free_calls > 0 {
             self.scheduler.free_calls -= 1;
         } else {

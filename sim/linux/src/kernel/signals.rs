@@ -64,6 +64,14 @@ impl Kernel {
         self.send_signal(self.first, Signal { code: SI_USER, ..Signal::of_kernel(number) });
     }
 
+    /// Sends a signal to the current thread.
+    pub(super) fn raise(&mut self, number: i32) {
+        self.send_signal(
+            self.pid,
+            Signal { thread: Some(self.current), ..Signal::of_kernel(number) },
+        );
+    }
+
     pub(super) fn send_signal(&mut self, to: ProcessId, signal: Signal) {
         let Some(process) = self.processes.get_mut(&to) else { return };
         let is_alike =
@@ -212,6 +220,18 @@ impl Kernel {
             self.process_mut().pending.remove(at);
         }
         Ok(None)
+    }
+
+    /// Sends SIGIO to the owners of the objects with `O_ASYNC` that have got input.
+    pub(super) fn signal_input(&mut self) {
+        for (id, (owner, seen)) in std::mem::take(&mut self.objects.owners) {
+            let Some((events, edges)) = self.readiness(id) else { continue };
+            let is_new = edges.input != seen && events & (EPOLLIN | EPOLLHUP) != 0;
+            if is_new && self.objects.get(id).flags & O_ASYNC != 0 {
+                self.send_signal(owner, Signal::of_kernel(SIGIO));
+            }
+            self.objects.owners.insert(id, (owner, edges.input));
+        }
     }
 
     /// Gives each pending signal to the first thread that takes it, and ends that thread's wait.

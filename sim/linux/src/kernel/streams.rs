@@ -6,7 +6,6 @@ use nix::libc::*;
 
 use super::descriptors::{Id, Kind};
 use super::pipes::{Message, SharedChannel};
-use super::signals::Signal;
 use super::{Answer, Break, Kernel, NEVER, Wait, fail, known_flags, require};
 use crate::tracer::{field, words};
 
@@ -220,8 +219,7 @@ impl Kernel {
 
         if let Err(Break::Error(error)) = written {
             if error == Errno::EPIPE && transfer.message_flags & MSG_NOSIGNAL == 0 {
-                let signal = Signal { thread: Some(self.current), ..Signal::of_kernel(SIGPIPE) };
-                self.send_signal(self.pid, signal);
+                self.raise(SIGPIPE);
             }
             return self.done_or(error);
         }

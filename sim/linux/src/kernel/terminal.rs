@@ -24,12 +24,10 @@ pub(super) struct Terminal {
 impl Kernel {
     /// Returns whether the current call prints, or asks what libraries ask before their first line.
     pub(super) fn is_for_terminal(&self) -> bool {
-        let [descriptor, _, _, flags, ..] = self.call.arguments;
         let is_of_print =
-            matches!(self.call.number, SYS_write | SYS_writev | SYS_fstat | SYS_ioctl | SYS_lseek)
-                || self.call.number == SYS_newfstatat && flags as i32 & AT_EMPTY_PATH != 0;
+            matches!(self.call.number, SYS_write | SYS_writev | SYS_ioctl | SYS_lseek);
         let is_terminal = |id| matches!(self.objects.all[&id].kind, Kind::File(Node::Terminal(_)));
-        is_of_print && self.id(descriptor).is_ok_and(is_terminal)
+        is_of_print && self.id(self.call.arguments[0]).is_ok_and(is_terminal)
     }
 
     pub(super) fn print(&mut self, stream: usize, transfer: &Transfer) -> Answer {

@@ -46,7 +46,10 @@ pub(crate) fn explain((step, error): Failed) -> String {
     let error = error.desc();
     match step {
         SHELL => format!("cannot start, because {SHELL} does not: {error}"),
-        EXECVE => format!("cannot start ({error}); expected an executable for Linux on x86-64"),
+        EXECVE => format!(
+            "cannot start ({error}); expected an executable for Linux on x86-64, or a script with \
+             `#!`"
+        ),
         _ => format!(
             "cannot be traced, because this machine refuses {step} ({error}); a container needs \
              `--security-opt seccomp=unconfined`, and no debugger may follow the children of squall"

@@ -98,7 +98,16 @@ fn a_script_starts_a_server_and_its_mistakes_are_named() {
     assert_eq!(folder.list(""), ["calm.ron", "counter", "start"]);
 
     folder.write("start", "#!/bin/sh\n./counter serve well &\n");
-    expect(&folder, "run --file counter --node ./start", 12, "keep a server in the foreground");
+    expect(&folder, &format!("run {programs}"), 12, "keep a server in the foreground");
+    let alone = "run programs/short --seeds 1 --shrink 0 --file counter --node ./start";
+    expect(&folder, &format!("{alone} --strict"), 15, "ends with the first process");
+
+    // Without arguments, the program crashes.
+    folder.write("start", "#!/bin/sh\ncd \"$(dirname \"$0\")\"\n./counter | cat\n");
+    expect(&folder, alone, 0, "child (counter dies of SIGSEGV)");
+    folder.write("start", "#!/bin/sh\n./counter\n");
+    expect(&folder, &format!("{alone} --may-exit 139"), 12, "counter, which dies of SIGSEGV");
+
     folder.write("start", "#!/bin/sh\r\nexec ./counter serve well\r\n");
     expect(&folder, "run --node ./start", 2, "start:1: found a line that ends with CR LF");
     expect(&folder, "run --node 'sh -c ./counter'", 12, "`--file ./counter` puts it there");

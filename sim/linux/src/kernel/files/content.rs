@@ -102,6 +102,7 @@ impl Kernel {
         let offset =
             if flags & O_APPEND == 0 { transfer.offset.unwrap_or(object.position) } else { end };
         transfer.suits(flags, offset)?;
+        let len = len.min(self.limit(RLIMIT_FSIZE)[0].saturating_sub(offset).max(1));
         self.check_length(offset + len)?;
 
         let written = self.disk(|kernel| {
@@ -132,8 +133,11 @@ impl Kernel {
         Ok(len)
     }
 
-    fn check_length(&self, len: u64) -> Answer<()> {
-        if len > FILE_BYTES_MAX {
+    fn check_length(&mut self, len: u64) -> Answer<()> {
+        if len > self.limit(RLIMIT_FSIZE)[0] {
+            self.raise(SIGXFSZ);
+            fail(Errno::EFBIG)
+        } else if len > FILE_BYTES_MAX {
             self.unsupported("for a file of more than 1 GiB")
         } else {
             Ok(())

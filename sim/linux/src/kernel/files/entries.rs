@@ -334,7 +334,7 @@ impl Kernel {
             }));
             entries.sort();
         } else if let Node::Folder(_, names) = folder {
-            entries.extend(names.iter().map(|name| (name.clone(), 1, DT_LNK)));
+            entries.extend(names.iter().map(|name| (name.clone(), 1, DT_UNKNOWN)));
         }
         entries
     }

@@ -12,6 +12,7 @@ mod entries;
 mod locks;
 mod mapped;
 mod paths;
+mod proc;
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};

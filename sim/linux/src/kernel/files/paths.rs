@@ -51,7 +51,11 @@ impl Kernel {
 
     /// The place of an entry, which may be a symbolic link.
     pub(super) fn place(&mut self, from: u64, path_at: u64) -> Answer<Place> {
-        self.resolve(from, &self.read_path(path_at)?, false)
+        let path = self.read_path(path_at)?;
+        let bare = Some(path.trim_end_matches('/')).filter(|it| !it.is_empty()).unwrap_or(&path);
+        let place = self.resolve(from, bare, false)?;
+        let fits = bare == path || place.node.as_ref().is_none_or(|node| self.is_folder(node));
+        require(fits, Errno::ENOTDIR).map(|()| place)
     }
 
     /// `follows` concerns a symbolic link at the end of the path.
@@ -146,23 +150,20 @@ impl Kernel {
             "/dev/null" => return Some(Node::Null),
             "/dev/zero" => return Some(Node::Zero),
             "/dev/random" | "/dev/urandom" => return Some(Node::Random),
-            "/proc" | "/proc/self" => return Some(Node::Folder(path.to_owned(), Vec::new())),
+
             OWN_DESCRIPTORS => {
                 let names = self.own().descriptors.keys().map(u32::to_string).collect();
                 return Some(Node::Folder(path.to_owned(), names));
-            }
-            "/proc/self/cwd" => return Some(Node::Link(self.path_of(&self.own().working_folder))),
-            "/proc/self/exe" => {
-                let path = &self.own().executable;
-                let real = self.command.shares(path).then(|| self.shared_target(path)).flatten();
-                return Some(Node::Link(real.unwrap_or_else(|| path.clone())));
             }
             "/dev/stdin" => 0,
             "/dev/stdout" => 1,
             "/dev/stderr" => 2,
             _ => match path.strip_prefix("/proc/self/fd/") {
                 Some(number) => number.parse().ok()?,
-                None => return self.made_up_file(path).map(|bytes| Node::MadeUp(bytes.into())),
+                None => {
+                    let file = self.made_up_file(path).map(|bytes| Node::MadeUp(bytes.into()));
+                    return file.or_else(|| self.process_file(path));
+                }
             },
         };
 
@@ -177,7 +178,7 @@ impl Kernel {
     }
 
     /// The path of a real file without links, if programs may read it by that path too.
-    fn shared_target(&self, path: &str) -> Option<String> {
+    pub(super) fn shared_target(&self, path: &str) -> Option<String> {
         canonical(path).filter(|target| self.command.shares(target))
     }
 
@@ -264,7 +265,7 @@ impl Kernel {
         to: u64,
         most: u64,
     ) -> Answer {
-        let node = self.place(from, path_at)?.node.ok_or(Errno::ENOENT)?;
+        let node = self.existing(from, path_at, AT_SYMLINK_NOFOLLOW as u64)?;
         let target = self.target_of(&node).ok_or(Errno::EINVAL)?;
         let len = most.min(target.len() as u64);
         self.put(to, &target[..len as usize]).map(|_| len)

@@ -47,7 +47,8 @@ static void unix_sockets(void) {
     struct { struct cmsghdr head; int fd; } rights = {{CMSG_LEN(4), SOL_SOCKET, SCM_RIGHTS}, open("n", O_RDONLY)};
     struct msghdr message = {0, 0, &(struct iovec){text, 1}, 1, &rights, sizeof rights};
     S(sendmsg(near, &message, 0)), close(rights.fd), S(recvmsg(far, &message, 0)), got(read(rights.fd, text, 3));
-    S(shutdown(far, SHUT_RD)), S(read(far, text, 1)), S(send(near, "x", 1, MSG_NOSIGNAL)), close(far), S(ready(near, 0));
+    S(write(near, "xy", 2)), S(shutdown(far, SHUT_RD)), S(read(far, text, 1)), S(send(near, "x", 1, MSG_NOSIGNAL)), close(far), S(ready(near, 0));
+    S(read(near, text, 1)), S(read(near, text, 1)), S(unlink("k/")), S(msync((void *)PAGE, 1, MS_SYNC));
     close(listener), S(connect(socket(AF_UNIX, SOCK_STREAM, 0), NAME("s")));
 
     near = socket(AF_UNIX, SOCK_DGRAM, 0), far = socket(AF_UNIX, SOCK_DGRAM, 0), S(bind(far, NAME("g")));

@@ -45,6 +45,10 @@ static void tell(int number, siginfo_t *info, void *context) { S(number), S(info
 static void *wait_for_ever(void *unused) { for (;;) pause(); }
 
 static void signals(void) {
+    int ends[2];
+    pipe(ends), CHILD(pause()), sprintf(text, "/proc/%d/comm", child), got(read(open(text, O_RDONLY), text, 4));
+    S(fcntl(ends[0], F_SETOWN, child)), S(ioctl(ends[0], FIOASYNC, &(int){1})), write(ends[1], "x", 1), S(ended(0));
+    CHILD(signal(SIGXFSZ, SIG_IGN), setrlimit(RLIMIT_FSIZE, &(struct rlimit){2, 2}), write(creat("f", 0600), "abc", 3)), S(ended(0));
     CHILD(pause()), S(setpgid(child, 0)), S(getpgid(child) == child), S(kill(child, SIGSTOP)), S(ended(WUNTRACED));
     S(kill(child, SIGCONT)), S(ended(WCONTINUED)), S(kill(-child, SIGTERM)), S(ended(0));
     CHILD(S(setsid() == getpid()), S(setsid()), S(setpgid(0, getppid()))), S(ended(0));
