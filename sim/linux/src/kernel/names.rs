@@ -114,6 +114,7 @@ pub(super) fn request(request: u64) -> String {
 }
 
 pub(super) fn process_option(option: i32) -> String {
-    name_of!(option, PR_GET_DUMPABLE PR_GET_SECUREBITS PR_SET_CHILD_SUBREAPER PR_SET_SECCOMP)
-        .unwrap_or_else(|| format!("with the option {option}"))
+    name_of!(option, PR_GET_DUMPABLE PR_GET_NO_NEW_PRIVS PR_CAP_AMBIENT
+        PR_GET_SECUREBITS PR_SET_CHILD_SUBREAPER PR_SET_SECCOMP)
+    .unwrap_or_else(|| format!("with the option {option}"))
 }

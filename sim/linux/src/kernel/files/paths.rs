@@ -155,6 +155,8 @@ impl Kernel {
                 let names = self.own().descriptors.keys().map(u32::to_string).collect();
                 return Some(Node::Folder(path.to_owned(), names));
             }
+            // Without it, `initdb` compares each time zone with the local one.
+            "/etc/localtime" => return Some(Node::Link("/usr/share/zoneinfo/UTC".to_owned())),
             "/dev/stdin" => 0,
             "/dev/stdout" => 1,
             "/dev/stderr" => 2,
