@@ -47,7 +47,7 @@ fn a_record_names_its_disk_and_an_older_one_means_ordered() {
     );
     let record = format!("seeds/{}", folder.list("seeds")[0]);
     expect(&folder, &format!("replay {record}"), 10, "--file-system linux");
-    folder.write("old.ron", &folder.read(&record).replace(" --file-system linux", ""));
+    folder.write("old.ron", folder.read(&record).replace(" --file-system linux", ""));
     expect(&folder, "replay old.ron --node ./missing", 2, "--file-system ordered");
 }
 
