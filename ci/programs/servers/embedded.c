@@ -1,5 +1,5 @@
 // One program on an embedded store, with synced writes. Build it with -Dsqlite3_store, or with the same for another library.
-#include "client.h"
+#include <client.h>
 
 // Long values make the stores split pages and compact files.
 static long record[1000];

@@ -269,6 +269,7 @@ pub const EDGES: &[Edge] = &[
         &[Ban::Outside],
         "executables and their files, read before anything runs",
     ),
+    ("sim/src/programs/system_file.rs", &[Ban::Outside], "builds, before anything runs"),
     ("sim/linux/src/tracer/", &[Ban::Outside], "the real child of a program"),
     (
         "sim/linux/src/tracer/watch.rs",

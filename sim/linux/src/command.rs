@@ -145,6 +145,10 @@ pub const fn address_of(node: u64) -> Ipv4Addr {
     Ipv4Addr::new(127, 1, 0, node as u8)
 }
 
+pub(crate) const fn address_of_client(client: u8) -> Ipv4Addr {
+    Ipv4Addr::new(127, 1, 1, client)
+}
+
 /// The host name of a node.
 #[must_use]
 pub fn name_of(node: u64) -> String {

@@ -22,13 +22,17 @@
 #![expect(non_upper_case_globals, reason = "libc's names of calls")]
 
 mod command;
+mod image;
 mod kernel;
 mod machine;
+mod maelstrom;
 mod report;
 mod text;
 mod tracer;
 
 pub use self::command::{Command, Exit, HOME, address_of, interpreter_in, name_of, request_in};
+pub use self::image::Image;
 pub use self::kernel::{Remains, Segment};
 pub use self::machine::{Config, Machine, too_much_data};
+pub use self::maelstrom::Workload;
 pub use self::report::{Ending, Report, Request};

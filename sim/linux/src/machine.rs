@@ -3,7 +3,6 @@
 //! Each client has a kernel and an address of its own, and a disk that takes no time and never
 //! fails.
 
-use core::net::Ipv4Addr;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 
@@ -15,7 +14,9 @@ use squall_raft::observation::RoleKind;
 use squall_raft::process::{Boot, Effect, Effects, Input, OpId, Process};
 use squall_raft::types::LocalTime;
 
+use crate::command::address_of_client;
 use crate::kernel::{Kernel, NEVER, Output, SECOND, Segment, Start};
+use crate::maelstrom::{Caller, Streams, Workload};
 use crate::{Command, Ending, Exit, Remains, Report, Request, address_of, name_of, request_in};
 
 /// A server that was asked to stop is killed after this time.
@@ -45,6 +46,8 @@ pub struct Config {
     pub stormy_ns: u64,
     /// A line with this text says that its server leads.
     pub leader_text: Option<String>,
+    /// Set if the servers speak Maelstrom's protocol.
+    pub workload: Option<Workload>,
 }
 
 /// A machine.
@@ -57,6 +60,9 @@ pub struct Machine {
     /// Each with its deadline. A look at the world only lends them, and a kill must take them.
     kernels: RefCell<BTreeMap<u8, (Kernel, u64)>>,
     clients: BTreeMap<u8, Client>,
+    /// With a workload of Maelstrom: the streams of its server, or its clients.
+    streams: Option<Streams>,
+    callers: BTreeMap<u8, Caller>,
     was_idle: bool,
     kills_at_ns: u64,
 }
@@ -85,15 +91,15 @@ impl Client {
     fn deadline_ns(&self) -> u64 {
         self.remains.now_ns().zip(self.remains.wait_ns()).map_or(NEVER, |(now, wait)| now + wait)
     }
+}
 
-    /// Carries out an operation, and those that follow it in its turn.
-    fn serve_disk(&mut self, kernel: &mut Kernel, first: Output) {
-        kernel.notes.drain(..).for_each(|note| self.disk.take_note(note));
-        let mut next = Some(first);
-        while let Some(Output::Disk(seq, what)) = next {
-            kernel.disk_done(seq, self.disk.execute(&what, Stamp::default()));
-            next = kernel.outputs.pop();
-        }
+/// Carries out an operation at once, and those that follow it in its turn.
+pub(crate) fn serve_disk(disk: &mut Disk, kernel: &mut Kernel, first: Output) {
+    kernel.notes.drain(..).for_each(|note| disk.take_note(note));
+    let mut next = Some(first);
+    while let Some(Output::Disk(seq, what)) = next {
+        kernel.disk_done(seq, disk.execute(&what, Stamp::default()));
+        next = kernel.outputs.pop();
     }
 }
 
@@ -152,13 +158,7 @@ impl Machine {
             let new = || Client { disk: config.disk.clone(), ..Client::default() };
             let Client { disk, starts, remains } = self.clients.entry(number).or_insert_with(new);
             *starts += 1;
-            (
-                format!("client{number}"),
-                Ipv4Addr::new(127, 1, 1, number),
-                disk.listing(),
-                remains,
-                *starts,
-            )
+            (format!("client{number}"), address_of_client(number), disk.listing(), remains, *starts)
         };
 
         let start = Start {
@@ -173,14 +173,12 @@ impl Machine {
             remains: std::mem::take(remains),
         };
         match Kernel::new(command, start) {
-            Ok(kernel) => drop(self.kernels.get_mut().insert(number, (kernel, now_ns))),
-            Err(exit) => {
-                let (missed, children, remains) = Default::default();
-                out.observe(Report::Ended(
-                    number,
-                    Ending { exit, missed, children, remains }.into(),
-                ));
+            Ok(mut kernel) => {
+                self.streams =
+                    config.workload.map(|_| Streams::open(&mut kernel, config.node, config.nodes));
+                self.kernels.get_mut().insert(number, (kernel, now_ns));
             }
+            Err(exit) => out.observe(Report::Ended(number, Box::new(exit.into()))),
         }
     }
 
@@ -229,7 +227,7 @@ impl Machine {
                 Output::Send(segment) => self.send([segment], out),
                 Output::Disk(seq, what) => match self.clients.get_mut(&number) {
                     Some(client) => {
-                        client.serve_disk(kernel, Output::Disk(seq, what));
+                        serve_disk(&mut client.disk, kernel, Output::Disk(seq, what));
                         exit = client.disk.is_too_large().then(too_much_data);
                     }
                     None => {
@@ -242,6 +240,12 @@ impl Machine {
                     self.was_idle |= role.is_some();
                     out.observe(Report::Line(number, process, line));
                     role.into_iter().for_each(|report| out.observe(report));
+                }
+                Output::Message(line) => {
+                    match self.streams.as_mut().map_or(Ok(None), |it| it.printed(kernel, line)) {
+                        Ok(message) => self.send(message, out),
+                        Err(report) => out.observe(*report),
+                    }
                 }
                 Output::Listens(address) => out.observe(Report::Listens(number, address)),
                 Output::Declined(call) => out.observe(Report::Declined(number, call)),
@@ -272,6 +276,22 @@ impl Machine {
         segment: Option<&Segment>,
         out: &mut Effects<Self>,
     ) {
+        if let Some(caller) = self.callers.get_mut(&number) {
+            let acted = match segment {
+                Some(answer) => caller.receive(answer, now_ns).map(|line| (line, None)),
+                None => Some(caller.act(now_ns)),
+            };
+            let Some((line, request)) = acted else { return };
+            out.observe(Report::Line(number, None, line));
+            return self.send(request, out);
+        }
+        if let Some((streams, message)) =
+            self.streams.as_mut().zip(segment.filter(|it| it.message_type.is_some()))
+        {
+            self.kernels.get_mut().values_mut().for_each(|(it, _)| streams.deliver(it, message));
+            return self.run(number, now_ns, out, &mut |_| {});
+        }
+
         match self.clients.get_mut(&number).and_then(|it| Some((it.remains.now_ns()?, it))) {
             Some((last_ns, ended)) => {
                 let segments = ended.remains.advance(now_ns - last_ns, segment);
@@ -291,6 +311,7 @@ impl Machine {
             .iter()
             .map(|(number, (_, at_ns))| (*at_ns, *number))
             .chain(of_ended)
+            .chain(self.callers.iter().map(|(number, caller)| (caller.due_ns, *number)))
             .min()
     }
 
@@ -312,6 +333,18 @@ impl Machine {
 
     fn execute(&mut self, request: Request, now_ns: u64, out: &mut Effects<Self>) {
         match request {
+            Request::Start(number, _) if let Some(workload) = self.config.workload => {
+                let last = self.callers.remove(&number);
+                let new = Caller::new(
+                    workload,
+                    number,
+                    self.config.nodes,
+                    [self.boot.entropy, now_ns],
+                    last,
+                );
+                self.callers.insert(number, new);
+            }
+            Request::Pause(number, ns) => self.run(number, now_ns, out, &mut |it| it.pause(ns)),
             Request::Start(number, command) => {
                 self.end(number, now_ns, None, out);
                 self.start(number, command, now_ns, out);
@@ -341,9 +374,18 @@ impl Process for Machine {
     fn boot(mut config: Config, boot: Boot, out: &mut Effects<Self>) -> Self {
         let (command, origin_ns) =
             (config.command.take(), config.remains.now_ns().unwrap_or(boot.now.0));
-        let (kernels, clients) = Default::default();
-        let mut machine =
-            Self { config, boot, origin_ns, kernels, clients, was_idle: false, kills_at_ns: NEVER };
+        let (kernels, clients, streams, callers) = Default::default();
+        let mut machine = Self {
+            config,
+            boot,
+            origin_ns,
+            kernels,
+            clients,
+            streams,
+            callers,
+            was_idle: false,
+            kills_at_ns: NEVER,
+        };
         if let Some(command) = command {
             machine.start(SERVER, command, origin_ns, out);
         }

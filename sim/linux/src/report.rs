@@ -16,6 +16,8 @@ use crate::{Command, Exit, Machine, Remains, Segment};
 pub enum Request {
     /// Start this client, in place of its present process.
     Start(u8, Command),
+    /// Pause this client for this many nanoseconds.
+    Pause(u8, u64),
     /// Send SIGTERM or SIGINT to the server.
     Stop,
     /// Move the wall clock by this many nanoseconds.
@@ -39,6 +41,8 @@ pub enum Report {
     Child(u8, String),
     /// A process with this name has ended, which is not its first one.
     ChildEnded(u8, String, Exit),
+    /// A server has broken Maelstrom's protocol. The text follows its name.
+    Misuse(String),
     /// A server has read its disk, as far as one can tell: it waits for something else.
     Idle,
     /// Its first process has ended.
@@ -58,6 +62,12 @@ pub struct Ending {
     pub remains: Remains,
 }
 
+impl From<Exit> for Ending {
+    fn from(exit: Exit) -> Self {
+        Self { exit, missed: Vec::new(), children: Vec::new(), remains: Remains::default() }
+    }
+}
+
 /// The words between a node's name and a verb.
 fn subject(number: u8) -> String {
     if number == SERVER { String::new() } else { format!("client {number} ") }
@@ -71,6 +81,9 @@ impl Described for Machine {
     fn request(request: &Request) -> impl fmt::Display {
         match request {
             Request::Start(number, _) => format!("start client {number}"),
+            Request::Pause(number, ns) => {
+                format!("pause client {number} for {} ms", ns / 1_000_000)
+            }
             Request::Stop => "stop the program by a signal".to_owned(),
             Request::StepClock(by_ns) => format!("move the wall clock by {} ms", by_ns / 1_000_000),
             Request::Reset(with) => format!("reset the connections with n{with}"),
@@ -99,6 +112,7 @@ impl Described for Machine {
             Report::Role(role, 0) => format!("is {role}"),
             Report::Role(role, term) => format!("is {role} of term {term}"),
             Report::Listens(number, address) => format!("{}listens on {address}", subject(*number)),
+            Report::Misuse(what) => what.replace(char::is_control, " "),
             Report::Idle => "waits for the first time".to_owned(),
             Report::Ended(number, ending) => format!("{}{}", subject(*number), ending.exit),
         }

@@ -5,8 +5,6 @@ use std::ffi::OsString;
 use std::path::Path;
 use std::sync::OnceLock;
 
-use clap::Parser as _;
-
 use crate::campaign::key_value;
 use crate::campaign::system::{AnySystem, Named};
 use crate::extras::ScenarioExtras;
@@ -117,10 +115,7 @@ pub(super) fn choose_programs(line: &mut Vec<OsString>) -> Result<Option<String>
     if words.is_empty() {
         return Ok(None);
     }
-    let (options, text) = (
-        Options::try_parse_from(&words).map_err(|error| error.to_string())?,
-        Options::text(&words),
-    );
+    let (options, text) = (Options::read(&words)?, Options::text(&words));
     let own_name = Options::text(&Options::with_file_system(words.clone(), programs::LINUX));
     let (name, system) = (recorded.or(Some(own_name)), Box::leak(programs::system(options)?));
     Program { name, prefix: words, system, scenarios: Box::new(|| Ok(programs::scenarios())) }

@@ -3,7 +3,6 @@
 
 use std::process::ExitCode;
 
-use clap::Parser as _;
 use libtest_mimic::{Arguments, Trial};
 use squall_ctl::shell::quoted;
 
@@ -97,8 +96,7 @@ impl Programs {
     fn target(self) -> Target {
         let words = shlex::split(&self.options)
             .ok_or_else(|| format!("found an open quote in `{}`, expected its end", self.options));
-        let mut options = words
-            .and_then(|words| Options::try_parse_from(words).map_err(|error| error.to_string()));
+        let mut options = words.and_then(|words| Options::read(&words));
 
         // A command with a record of an earlier release gets that release's file system.
         let (mut name, line) = (self.name, Vec::from_iter(std::env::args_os()));

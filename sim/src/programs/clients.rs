@@ -16,6 +16,10 @@ pub(super) struct ClientRecords {
     worked: BTreeSet<u8>,
     /// True once a client has received data, or has printed a success.
     pub has_answer: bool,
+    /// By node: the last success of a client that it has answered, and the last time that a client
+    /// has turned to it.
+    served_ns: BTreeMap<u64, u64>,
+    pub asked_ns: BTreeMap<u64, u64>,
     /// True once a node has received data from a client.
     pub has_reached_node: bool,
 }
@@ -23,6 +27,8 @@ pub(super) struct ClientRecords {
 #[derive(Clone, Default)]
 struct Record {
     prints_operations: bool,
+    /// The node from which it has last received data.
+    server: Option<u64>,
     /// The time at which its present process has first received data.
     response_ns: Option<u64>,
     /// The time at which any of its processes has last received data.
@@ -36,7 +42,8 @@ struct Record {
 pub(super) type LastWords = (String, Vec<Evidence>);
 
 impl ClientRecords {
-    pub fn received(&mut self, client: u8, at_ns: u64) {
+    pub fn received(&mut self, client: u8, server: u64, at_ns: u64) {
+        self.record(client).server = Some(server);
         self.has_answer = true;
         self.record(client).response_ns.get_or_insert(at_ns);
         self.record(client).last_response_ns = Some(at_ns);
@@ -64,7 +71,21 @@ impl ClientRecords {
         self.record(client).prints_operations = true;
     }
 
-    pub fn succeeded(&mut self, client: u8) {
+    /// A node that has served before a time but not after it, although a client has turned to it
+    /// after a second time.
+    pub fn silent_node(&self, since_ns: u64, asked_since_ns: u64) -> Option<u64> {
+        let silent = self.served_ns.iter().filter(|(_, at_ns)| **at_ns <= since_ns);
+        silent.map(|(node, _)| *node).find(|node| self.asked_ns.get(node) > Some(&asked_since_ns))
+    }
+
+    /// Credits a success to the node that has last answered a client.
+    pub fn served(&mut self, client: u8, at_ns: u64) {
+        let server = self.record(client).server;
+        self.served_ns.extend(server.map(|node| (node, at_ns)));
+    }
+
+    pub fn succeeded(&mut self, client: u8, at_ns: u64) {
+        self.served(client, at_ns);
         self.has_answer = true;
         self.worked.insert(client);
         self.record(client).failures = 0;

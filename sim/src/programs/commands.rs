@@ -95,22 +95,26 @@ fn is_known(placeholder: &str) -> bool {
     known().any(|name| name == placeholder.trim_end_matches(','))
 }
 
+pub(super) fn check_placeholders(text: &str) -> Result<(), String> {
+    // A shell's `${name}` is no mistake.
+    let is_unknown = |found: &&str| !is_known(found) && !text.contains(&format!("${{{found}}}"));
+    let Some(found) = placeholders(text).find(is_unknown) else { return Ok(()) };
+    let (all, nearest) = (Vec::from_iter(known()).join(", "), suggest(found, known()));
+    Err(format!("found {{{found}}}, expected one of {all}{nearest}"))
+}
+
 impl Template {
+    /// Stands for the client of a workload, which is no program.
+    pub fn built_in(name: &str) -> Self {
+        Self { command: Command::default(), name: name.to_owned(), copied: None }
+    }
+
     pub fn new(line: &str, options: &Options) -> Result<Self, String> {
         let refuse = |why: &str| format!("`{line}`: {why}");
         let mut arguments =
             shlex::split(line).ok_or_else(|| refuse("found an open quote, expected its end"))?;
 
-        // A shell's `${name}` is no mistake.
-        let is_unknown =
-            |found: &&str| !is_known(found) && !line.contains(&format!("${{{found}}}"));
-        if let Some(found) = placeholders(line).find(is_unknown) {
-            return Err(refuse(&format!(
-                "found {{{found}}}, expected one of {}{}",
-                Vec::from_iter(known()).join(", "),
-                suggest(found, known())
-            )));
-        }
+        check_placeholders(line).map_err(|why| refuse(&why))?;
 
         if let Some(found) = arguments
             .iter()
@@ -127,8 +131,8 @@ impl Template {
             .take_while(|word| word.split_once('=').is_some_and(|(name, _)| !name.contains('/')))
             .count();
         let environment = arguments.drain(..variables).collect();
-        let script =
-            executable(arguments.first().map_or("", String::as_str)).map_err(|why| refuse(&why))?;
+        let script = executable(arguments.first().map_or("", String::as_str), options)
+            .map_err(|why| refuse(&why))?;
         let (name, mut shared) =
             (text(Path::new(script.file_name().unwrap_or_default())), files_of(&script));
         let (given, mut copied) = (std::mem::replace(&mut arguments[0], text(&script)), None);
@@ -142,8 +146,8 @@ impl Template {
 
         for folder in &options.share {
             shared.push(text(
-                &std::fs::metadata(folder)
-                    .and(std::path::absolute(folder))
+                &std::fs::metadata(options.find(folder))
+                    .and(std::path::absolute(options.find(folder)))
                     .map_err(|error| format!("--share {folder}: {error}"))?,
             ));
         }
@@ -153,8 +157,14 @@ impl Template {
         Ok(Self { command, name, copied })
     }
 
-    pub fn knows_other_nodes(&self) -> bool {
-        let words = self.command.arguments.iter().chain(&self.command.environment);
+    pub fn knows_other_nodes(&self, options: &Options) -> bool {
+        let words = self
+            .command
+            .arguments
+            .iter()
+            .chain(&self.command.environment)
+            .chain(&options.write)
+            .chain(&options.set_up);
         words
             .flat_map(|word| placeholders(word))
             .any(|name| OF_CLUSTERS.contains(&name.trim_end_matches(',')))
@@ -206,9 +216,9 @@ fn interpreter_of(script: &Path) -> Result<Option<Vec<String>>, String> {
 }
 
 /// Finds an executable as a shell does.
-fn executable(name: &str) -> Result<PathBuf, String> {
+fn executable(name: &str, options: &Options) -> Result<PathBuf, String> {
     let (found, place) = match name.contains('/') {
-        true => (Some(PathBuf::from(name)).filter(|path| path.is_file()), ""),
+        true => (Some(options.find(name)).filter(|path| path.is_file()), ""),
         false => (
             std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default())
                 .map(|it| it.join(name))
@@ -230,24 +240,36 @@ pub(super) fn first_disk(
     options: &Options,
     templates: &[&[Template]],
     model: Model,
+    seat: Seat,
 ) -> Result<Disk, String> {
     let templates = templates.concat();
     let folders = templates.iter().flat_map(|it| it.command.first_folders());
     let mut files = Vec::from_iter(folders.map(|folder| (folder, Bytes::new())));
     for file in options.file.iter().chain(templates.iter().flat_map(|it| &it.copied)) {
         let (from, to) = file.split_once('=').unwrap_or((file, file));
-        let mut place = PathBuf::from(if to.starts_with('/') { "/" } else { HOME });
-        to.split('/')
-            .filter(|name| !["", "."].contains(name))
-            .for_each(|name| if name == ".." { _ = place.pop() } else { place.push(name) });
-        copy(Path::new(from), &place, &mut files)
+        copy(&options.find(from), &place_on_disk(to), &mut files)
             .map_err(|error| format!("--file {from}: {error}"))?;
+    }
+    for file in &options.write {
+        let (to, content) = file
+            .split_once('=')
+            .ok_or_else(|| format!("--write: found {file:?}, expected PATH=TEXT"))?;
+        check_placeholders(content).map_err(|why| format!("--write {to}: {why}"))?;
+        files.push((text(&place_on_disk(to)), seat.fill(content).join(",").into()));
     }
 
     files.sort();
     files.dedup();
     Disk::mounted(model, &files)
         .map_err(|_| "--file: found two files for one path, expected one".to_owned())
+}
+
+fn place_on_disk(path: &str) -> PathBuf {
+    let mut place = PathBuf::from(if path.starts_with('/') { "/" } else { HOME });
+    for name in path.split('/').filter(|name| !["", "."].contains(name)) {
+        if name == ".." { _ = place.pop() } else { place.push(name) }
+    }
+    place
 }
 
 fn copy(from: &Path, to: &Path, files: &mut Vec<(String, Bytes)>) -> std::io::Result<()> {

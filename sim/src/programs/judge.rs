@@ -12,7 +12,7 @@ use squall_core::system::{Described as _, Judging, Sight};
 use squall_core::world::{DropReason, Observer, WorldEvent};
 use squall_linux::{Ending, Exit, Machine, Report, Request, request_in};
 use squall_raft::observation::RoleKind;
-use squall_raft::process::{DiskOp, Label as _};
+use squall_raft::process::DiskOp;
 use squall_raft::types::NodeId;
 
 use super::clients::{ClientRecords, LastWords};
@@ -24,7 +24,7 @@ use crate::cli::{UNSUPPORTED, USAGE};
 use crate::scenario::Event;
 
 /// The lines of a process that a failure repeats, and the most characters of each.
-const LAST_LINES: usize = 6;
+pub(super) const LAST_LINES: usize = 6;
 const LINE_MAX: usize = 300;
 
 const MARKS_MAX: usize = 1_000;
@@ -62,6 +62,9 @@ pub(super) struct Judge {
     /// The last sign of progress other than an operation, and whether such signs are expected.
     pub progress_ns: u64,
     pub expects_progress: bool,
+    /// The first such sign or answer, and whether it came before the first fault.
+    pub first_success_ns: Option<u64>,
+    pub was_warm: Option<bool>,
     /// The number of those signs.
     pub signs: u64,
     /// True once a program has printed `squall: progress`.
@@ -117,6 +120,8 @@ impl Judge {
             last_term: 0,
             clients: ClientRecords::default(),
             signs: 0,
+            first_success_ns: None,
+            was_warm: None,
             reports_progress: false,
             unusual_errors: BTreeSet::new(),
             leaders: BTreeMap::new(),
@@ -195,12 +200,14 @@ impl Judge {
         if let Some(fields) = may_be_operation.then(|| history::event_in(line)).flatten() {
             let client = if who.1 > 0 { who.1.into() } else { who.0 };
             self.clients.printed_operation(who.1);
-            if who.1 > 0
-                && fields
-                    .as_ref()
-                    .is_ok_and(|fields| fields.get("type").is_some_and(|kind| kind == "ok"))
+            if fields
+                .as_ref()
+                .is_ok_and(|fields| fields.get("type").is_some_and(|kind| kind == "ok"))
             {
-                self.clients.succeeded(who.1);
+                self.first_success_ns.get_or_insert(at_ns);
+                if who.1 > 0 {
+                    self.clients.succeeded(who.1, at_ns);
+                }
             }
             let added = match options.model {
                 Some(_) => fields
@@ -239,6 +246,7 @@ impl Judge {
     }
 
     fn progressed(&mut self, at_ns: u64) {
+        self.first_success_ns.get_or_insert(at_ns);
         (self.progress_ns, self.expects_progress, self.signs) = (at_ns, true, self.signs + 1);
     }
 
@@ -262,7 +270,7 @@ impl Judge {
         let (word, rest) = request.split_once(' ').unwrap_or((request, ""));
         self.reports_progress |= word == "progress";
         if word == "progress" && who.1 > 0 {
-            self.clients.succeeded(who.1);
+            self.clients.succeeded(who.1, at_ns);
         }
 
         // A client that only sends has no other answer.
@@ -366,6 +374,9 @@ impl Judge {
             }
             Exit::Code(0) if self.clients.lacks_response(client) => Ok(Some(Excuse::ClientError)),
             Exit::Code(0) if client > 0 || options.client.is_empty() => {
+                if options.model.is_none() {
+                    self.clients.served(client, at_ns);
+                }
                 self.progressed(at_ns);
                 Ok(None)
             }
@@ -394,7 +405,7 @@ impl Judge {
 }
 
 /// Names a file of the user that a process has looked for in vain.
-fn hint_at_files(missed: &[String]) -> String {
+pub(super) fn hint_at_files(missed: &[String]) -> String {
     let of_user = missed.iter().map(|path| path.strip_prefix("/srv/").unwrap_or(path));
     let mut of_user =
         of_user.filter(|path| !["/proc/", "/sys/", "/etc/"].iter().any(|it| path.starts_with(it)));
@@ -435,11 +446,19 @@ impl Judging<Machine> for Judge {
 
 impl Observer<Machine> for Judge {
     fn event(&mut self, at_ns: u64, number: u64, event: WorldEvent<'_, Machine>) {
-        if let WorldEvent::Delivered { message, .. } = event
+        if let WorldEvent::Sent { message, to, .. } = event
+            && message.is_from_client()
+        {
+            self.clients.asked_ns.insert(to.0, at_ns);
+        }
+        if let WorldEvent::Delivered { message, from, .. } = event
             && Machine::payload_bytes(message) > 0
         {
             self.clients.has_reached_node |= message.is_from_client();
-            message.client().into_iter().for_each(|client| self.clients.received(client, at_ns));
+            message
+                .client()
+                .into_iter()
+                .for_each(|client| self.clients.received(client, from.0, at_ns));
         }
 
         match event {
@@ -454,6 +473,7 @@ impl Observer<Machine> for Judge {
                 }
                 Report::Declined(_, call) => _ = self.declined.insert(call.clone()),
                 Report::Child(..) => {}
+                Report::Misuse(what) => self.refuse((node, 0), USAGE, what),
                 Report::ChildEnded(client, name, exit) => {
                     self.child_ended((node, *client), name, exit)
                 }
@@ -484,10 +504,10 @@ impl Observer<Machine> for Judge {
             WorldEvent::Dropped { to, message, why: DropReason::Down, .. } => {
                 self.chores.push((to, Chore::Segment(message.clone())));
             }
-            WorldEvent::Sent { from, message, .. } if message.label().kind == "data" => {
+            WorldEvent::Sent { from, message, .. } if Machine::payload_bytes(message) > 0 => {
                 self.sight.happened(Event::Sent, from.0)
             }
-            WorldEvent::Delivered { to, message, .. } if message.label().kind == "data" => {
+            WorldEvent::Delivered { to, message, .. } if Machine::payload_bytes(message) > 0 => {
                 self.sight.happened(Event::Received, to.0)
             }
             WorldEvent::DiskDone { node: NodeId(node), what, .. } => {

@@ -14,14 +14,22 @@ mod history;
 #[cfg(programs)]
 mod hosts;
 #[cfg(programs)]
+mod images;
+#[cfg(programs)]
 mod judge;
 mod options;
 #[cfg(programs)]
+mod pace;
+#[cfg(programs)]
 mod system;
+#[cfg(programs)]
+mod system_file;
 #[cfg(programs)]
 mod target;
 #[cfg(programs)]
 mod uncaught;
+#[cfg(programs)]
+mod upgrades;
 
 pub(crate) use self::options::{LINUX, ORDERED, Options};
 #[cfg(programs)]
@@ -34,6 +42,9 @@ pub(crate) const FOLDER: &str = "programs/";
 
 /// The beginning of the name of a smoke run's scenario. Its numbers of nodes and clients follow.
 const SMOKE: &str = "programs/smoke-";
+
+/// The names of [`scenarios`] that would test nothing of this process's system.
+static UNFIT_SCENARIOS: std::sync::OnceLock<Vec<&str>> = std::sync::OnceLock::new();
 
 /// The check by which a smoke run fails if a client never works.
 pub(crate) const IDLE_CLIENT: &str = "clients";
@@ -65,15 +76,19 @@ pub(crate) fn scenarios() -> Vec<Source> {
         ("time", include_str!("scenarios/time.ron")),
         ("disks", include_str!("scenarios/disks.ron")),
         ("mixed", include_str!("scenarios/mixed.ron")),
+        ("upgrade", include_str!("scenarios/upgrade.ron")),
     ];
 
+    let unfit = UNFIT_SCENARIOS.get().map_or(&[][..], Vec::as_slice);
     files
+        .into_iter()
+        .filter(|(name, _)| !unfit.contains(name))
         .map(|(name, text)| Source {
             name: format!("{FOLDER}{name}"),
             file: format!("{FOLDER}{name}"),
             text: text.into(),
         })
-        .into()
+        .collect()
 }
 
 /// The scenario of a smoke run.

@@ -2,7 +2,7 @@
 //! before it is read.
 
 use std::ffi::OsString;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use clap::{CommandFactory as _, Parser};
 use squall_core::disk::mount::Model;
@@ -12,6 +12,9 @@ use crate::scenario::error::read_file;
 use crate::seeds::record::split_system;
 
 const FILE_SYSTEM: &str = "--file-system";
+const SYSTEM: &str = "--system";
+
+pub(super) const ECHO: &str = "echo";
 
 /// The default file system, and that of a record which names none.
 pub(crate) const LINUX: &str = "linux";
@@ -27,13 +30,20 @@ pub(crate) const ORDERED: &str = "ordered";
     )
 ]
 pub(crate) struct Options {
+    /// Take these options from a RON file (see sim/docs/systems.md). Flags replace its fields.
+    #[arg(long, value_name = "FILE")]
+    pub system: Option<PathBuf>,
     /// Run this command line on each node, such as './shop data {address} {addresses}'. Repeat it
     /// to give each node its own.
     #[arg(long, value_name = "COMMAND")]
     pub node: Vec<String>,
     /// Run this command line as each client, such as './shopper {addresses}'. May be repeated.
-    #[arg(long, value_name = "COMMAND", requires = "node")]
+    #[arg(long, value_name = "COMMAND", requires = "node", group = "callers")]
     pub client: Vec<String>,
+    /// The nodes speak Maelstrom's protocol on their standard streams, and get this workload.
+    #[arg(long, value_name = "WORKLOAD", requires = "node", group = "callers")]
+    #[arg(conflicts_with = "model", value_parser = [ECHO, "lin-kv"])]
+    pub maelstrom: Option<String>,
     /// Judge the operations that the programs print by this model.
     #[arg(long, requires = "node", value_parser = crate::cli::arguments::models())]
     pub model: Option<String>,
@@ -56,7 +66,7 @@ pub(crate) struct Options {
         arg(
             long,
             value_name = "N",
-            requires = "client",
+            requires = "callers",
             value_parser = clap::value_parser!(u64).range(1..=100)
         )
     ]
@@ -93,9 +103,78 @@ pub(crate) struct Options {
         )
     ]
     pub date: u64,
+    /// The command line with which nodes begin if a scenario has the fault Upgrade.
+    #[arg(long, value_name = "COMMAND", requires = "node")]
+    pub older_node: Vec<String>,
+    /// Run this command line once on each node's disk. All runs begin with what it leaves.
+    #[arg(long, value_name = "COMMAND", requires = "node")]
+    pub set_up: Option<String>,
+    /// Write a file with placeholders onto each disk. May be repeated.
+    #[arg(long, value_name = "PATH=TEXT", requires = "node")]
+    pub write: Vec<String>,
+    /// Stretch the times of faults. 100 suits timeouts of about half a second.
+    #[arg(long, value_name = "N", default_value = "100", requires = "node")]
+    #[arg(value_parser = clap::value_parser!(u64).range(20..=5_000))]
+    pub time_scale_percent: u64,
+    /// Let most faults wait for the first success [default: with --system or --maelstrom].
+    #[arg(long, value_name = "BOOL", requires = "node")]
+    warm_up: Option<bool>,
+    /// Do not demand that each node answers again after the healing [default: unless with
+    /// --system].
+    #[arg(long, value_name = "BOOL", requires = "node")]
+    only_leaders_answer: Option<bool>,
+    /// Pause and kill clients [default: with --system].
+    #[arg(long, value_name = "BOOL", requires = "node")]
+    client_faults: Option<bool>,
+    /// Kill nodes and cut their power, instead of pausing them [default: unless with --maelstrom].
+    #[arg(long, value_name = "BOOL", requires = "node")]
+    crashes: Option<bool>,
+    /// The folders that have a relative path, before the working folder.
+    #[arg(skip)]
+    pub folders: Vec<PathBuf>,
 }
 
 impl Options {
+    /// Reads flags, and the system file that they may name.
+    pub fn read(words: &[String]) -> Result<Self, String> {
+        #[cfg(programs)]
+        if let Some(path) =
+            words.iter().flat_map(|it| it.splitn(2, '=')).skip_while(|it| *it != SYSTEM).nth(1)
+        {
+            return super::system_file::read(Path::new(path), words);
+        }
+        Self::of_flags(words)
+    }
+
+    pub(super) fn of_flags(words: &[String]) -> Result<Self, String> {
+        Self::try_parse_from(words).map_err(|error| error.to_string())
+    }
+
+    /// The real place of a path in an option.
+    pub(super) fn find(&self, path: &str) -> PathBuf {
+        self.folders
+            .iter()
+            .map(|it| it.join(path))
+            .find(|it| it.exists())
+            .unwrap_or_else(|| path.into())
+    }
+
+    pub(super) fn warms_up(&self) -> bool {
+        self.warm_up.unwrap_or(self.system.is_some() || self.maelstrom.is_some())
+    }
+
+    pub(super) fn demands_each_node(&self) -> bool {
+        !self.only_leaders_answer.unwrap_or(self.system.is_none() || self.maelstrom.is_some())
+    }
+
+    pub(super) fn has_client_faults(&self) -> bool {
+        self.maelstrom.is_none() && self.client_faults.unwrap_or(self.system.is_some())
+    }
+
+    pub(super) fn has_crashes(&self) -> bool {
+        self.crashes.unwrap_or(self.maelstrom.is_none())
+    }
+
     pub fn disk_model(&self) -> Model {
         Model::Abstract(match self.file_system.as_deref() {
             Some("posix") => FileSystem::Posix,
@@ -105,9 +184,9 @@ impl Options {
         })
     }
 
-    /// Adds a file system to the words of options that name none.
+    /// Adds a file system to the words of options, unless they name one or a system file.
     pub fn with_file_system(mut words: Vec<String>, kind: &str) -> Vec<String> {
-        if words.iter().all(|word| word != FILE_SYSTEM) {
+        if words.iter().all(|word| word != FILE_SYSTEM && word != SYSTEM) {
             words.extend([FILE_SYSTEM, kind].map(str::to_owned));
         }
         words
@@ -145,7 +224,9 @@ impl Options {
             }
         }
 
-        if !has_record && ours.iter().all(|word| word != "--node") {
+        if !has_record
+            && ours.iter().all(|word| !["--node", "--maelstrom", SYSTEM].contains(&word.as_str()))
+        {
             return Vec::new();
         }
         *line = others;

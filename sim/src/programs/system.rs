@@ -22,14 +22,17 @@ use squall_core::system::{
 };
 use squall_core::world::Settings;
 use squall_entropy::v1::mix;
-use squall_linux::{Config, Machine, Request};
+use squall_linux::{Config, Image, Machine, Request, Workload};
 use squall_raft::membership::Configuration;
 use squall_raft::types::NodeId;
 
 use super::clients::LastWords;
 use super::commands::{Seat, Template};
 use super::hosts::{self, Hosts};
+use super::images::{Images, Refusal};
 use super::judge::Judge;
+use super::options::ECHO;
+use super::upgrades::Upgrades;
 use super::{ANSWERS, IDLE_CLIENT, Options, SIGNS_OF_PROGRESS, SMOKE};
 use crate::How;
 use crate::plan::{Ends, Operation, Plan};
@@ -53,6 +56,12 @@ const CLIENT_DELAY_NS: u64 = Nanos::ms(100).0;
 const START_CLIENT: u8 = FIRST_ALARM;
 const WRITE_BACK: u8 = FIRST_ALARM + 1;
 pub(super) const RETRANSMIT: u8 = FIRST_ALARM + 2;
+pub(super) const NEXT_RESTART: u8 = FIRST_ALARM + 3;
+const HIT_CLIENT: u8 = FIRST_ALARM + 4;
+
+/// The most faults of clients in a run, and their longest pause before it is scaled.
+const CLIENT_FAULTS_MAX: u64 = 3;
+const CLIENT_PAUSE_NS_MAX: u64 = Nanos::ms(3_000).0;
 
 /// The checked options.
 #[derive(Clone)]
@@ -60,7 +69,9 @@ pub(super) struct Spec {
     pub options: Options,
     pub servers: Vec<Template>,
     pub clients: Vec<Template>,
-    pub disk: Disk,
+    pub older_servers: Vec<Template>,
+    pub set_up: Option<Template>,
+    pub images: Arc<Images>,
 }
 
 /// The results of a seed for which an outcome has no field.
@@ -68,7 +79,8 @@ pub(super) struct Spec {
 pub(super) struct Notes {
     pub marks: BTreeSet<String>,
     /// The reason why the programs cannot be judged, with its exit code.
-    pub refusal: Option<(u8, String)>,
+    pub refusal: Option<Refusal>,
+    pub first_success_ns: Option<u64>,
 }
 
 /// The programs, for the runs of one seed.
@@ -83,6 +95,7 @@ pub(super) struct Programs {
 pub(super) struct Operator {
     programs: Programs,
     hosts: Hosts,
+    upgrades: Upgrades,
     clients: u8,
     client_starts: u64,
     /// By node, from its first start on: the sum of the jumps of its wall clock.
@@ -92,13 +105,18 @@ pub(super) struct Operator {
     has_fresh_clients: bool,
 }
 
+/// Nodes and clients take turns among their commands.
+fn in_turn(templates: &[Template], number: u64) -> &Template {
+    &templates[usize::try_from(number - 1).unwrap_or(0) % templates.len()]
+}
+
 impl Spec {
     pub fn server(&self, node: u64) -> &Template {
-        &self.servers[usize::try_from(node - 1).unwrap_or(0) % self.servers.len()]
+        in_turn(&self.servers, node)
     }
 
     pub fn client(&self, number: u8) -> &Template {
-        &self.clients[usize::from(number - 1) % self.clients.len()]
+        in_turn(&self.clients, number.into())
     }
 }
 
@@ -124,7 +142,7 @@ impl System for Programs {
     }
 
     fn set_up(&self, plan: Arc<Plan>, _: How, _: Abilities) -> Result<Setup<Self>, SettingsError> {
-        let (mut plan, Spec { options, clients, disk, .. }) =
+        let (mut plan, Spec { options, clients, older_servers, .. }) =
             (Arc::unwrap_or_clone(plan), &*self.spec);
         let count = std::mem::take(&mut plan.clients)
             .len()
@@ -137,7 +155,9 @@ impl System for Programs {
                 fault.ends = Ends::WithPhase;
                 ignored.push("permanent");
             }
+            let is_upgrade = matches!(fault.what, What::Upgrade(_) | What::Rollback(_));
             if fault.what.is_of_deployment()
+                && (!is_upgrade || older_servers.is_empty())
                 && !matches!(fault.what, What::Restart(_) | What::CutClients(_))
             {
                 ignored.push(fault.what.kind());
@@ -150,17 +170,27 @@ impl System for Programs {
             wall_ns: options.date,
             stormy_ns,
             leader_text,
+            workload: options
+                .maelstrom
+                .as_ref()
+                .map(|it| if it == ECHO { Workload::Echo } else { Workload::LinKv }),
             ..Config::default()
         };
 
         let mut nodes = Vec::from_iter(
             (1..=plan.nodes).map(|node| (NodeId(node), Config { node, ..config.clone() })),
         );
-        nodes.push((NodeId(plan.nodes + 1), Config { disk: disk.clone(), ..config }));
+        // The same files were checked with the options.
+        let disk = self.spec.image(0, plan.nodes).unwrap_or_default().disk;
+        nodes.push((NodeId(plan.nodes + 1), Config { disk, ..config }));
         Ok(Setup {
             hooks: Operator {
                 programs: self.clone(),
                 hosts: Hosts::default(),
+                upgrades: match older_servers[..] {
+                    [] => Upgrades::default(),
+                    _ => Upgrades::new(&plan, options.time_scale_percent),
+                },
                 clients: u8::try_from(count).unwrap_or_default(),
                 client_starts: 0,
                 jumps_ns: BTreeMap::new(),
@@ -217,6 +247,9 @@ impl System for Programs {
         let Options { client: commands, model, .. } = &self.spec.options;
         account.count(ANSWERS, judge.history.answers());
         account.count(SIGNS_OF_PROGRESS, judge.signs);
+        self.notes().first_success_ns = judge.first_success_ns;
+        let was_warm = self.spec.options.warms_up() && judge.was_warm == Some(true);
+        account.count("runs that worked before their faults", was_warm.into());
         account.declined_calls.extend(judge.declined.iter().map(|call| (call.clone(), 1)));
         account.count("printed terms", judge.leaders.len() as u64);
         account.excused.extend(
@@ -256,8 +289,15 @@ impl System for Programs {
 impl Operator {
     fn prepare_server(&mut self, cx: &mut Context<'_, Programs>, node: NodeId) {
         let (spec, plan, now_ns) = (&self.programs.spec, cx.plan, cx.now_ns());
+        let mut remains = self.hosts.take(cx, node);
         let jumps_ns = *self.jumps_ns.entry(node.0).or_insert_with(|| {
-            cx.put_folder(node, spec.disk.clone());
+            let image = spec.image(node.0, plan.nodes).unwrap_or_else(|refusal| {
+                cx.fail("support", Violation::new(Property::GaveUp, refusal.1.clone()));
+                self.programs.notes().refusal.get_or_insert(refusal);
+                Image::default()
+            });
+            cx.put_folder(node, image.disk);
+            remains = Some(image.remains);
             plan.clocks
                 .iter()
                 .find(|clock| clock.node() == Some(node.0))
@@ -271,11 +311,13 @@ impl Operator {
             seed: mix(plan.seed, node.0, 0, 0, 0) >> 33,
         };
         cx.tell_disk(node, Note::Evict);
-        let (listing, remains) =
-            (cx.with_disk(node, Disk::listing).unwrap_or_default(), self.hosts.take(cx, node));
+        let listing = cx.with_disk(node, Disk::listing).unwrap_or_default();
+        let templates =
+            if self.upgrades.older.contains(&node.0) { &spec.older_servers } else { &spec.servers };
         cx.reconfigure(node, |config| {
             config.remains = remains.unwrap_or_default();
-            (config.command, config.listing) = (Some(spec.server(node.0).fill(seat)), listing);
+            (config.command, config.listing) =
+                (Some(in_turn(templates, node.0).fill(seat)), listing);
             config.wall_ns = (spec.options.date + now_ns).saturating_add_signed(jumps_ns);
             config.stormy_ns = plan.safety.0.saturating_sub(now_ns);
         });
@@ -290,6 +332,33 @@ impl Operator {
             NodeId(nodes + 1),
             Request::Start(number, self.programs.spec.client(number).fill(seat)),
         );
+    }
+
+    /// Draws the times at which clients are hit. A plan has no words for that, and one without
+    /// faults stays calm.
+    fn plan_client_faults(&self, cx: &mut Context<'_, Programs>) {
+        let (seed, safety_ns) = (cx.plan.seed, cx.plan.safety.0);
+        if self.programs.spec.options.has_client_faults()
+            && self.clients > 0
+            && !cx.plan.faults.is_empty()
+        {
+            for n in 0..mix(seed, 0, 0, 0, 3) % (CLIENT_FAULTS_MAX + 1) {
+                cx.wake(mix(seed, n, 0, 0, 4) % safety_ns, HIT_CLIENT, 0);
+            }
+        }
+    }
+
+    /// Kills a client, or pauses it at most until the healing.
+    fn hit_client(&mut self, cx: &mut Context<'_, Programs>) {
+        let [who, how, span] = [5, 6, 7].map(|field| mix(cx.plan.seed, cx.now_ns(), 0, 0, field));
+        let number = 1 + who.to_le_bytes()[0] % self.clients;
+        if how.is_multiple_of(2) {
+            return self.start_client(cx, number);
+        }
+        let span_ns =
+            span % CLIENT_PAUSE_NS_MAX * self.programs.spec.options.time_scale_percent / 100;
+        let left_ns = cx.plan.safety.0.saturating_sub(cx.now_ns());
+        cx.request(NodeId(cx.plan.nodes + 1), Request::Pause(number, span_ns.min(left_ns)));
     }
 
     /// Connections live in the simulated kernels, so the arena cannot end them.
@@ -312,11 +381,19 @@ impl Operator {
                 self.jumps_ns.entry(node).and_modify(|sum| *sum += by_ns);
                 cx.request(NodeId(node), Request::StepClock(by_ns));
             }
-            SystemAction::Deployment { fault, nodes, begins: true }
-                if matches!(cx.plan.faults[fault as usize].what, What::Restart(_)) =>
-            {
-                nodes.iter().for_each(|node| cx.request(NodeId(*node), Request::Stop));
-                cx.tried(fault, true);
+            SystemAction::Deployment { fault, nodes, begins: true } => {
+                match &cx.plan.faults[fault as usize].what {
+                    What::Restart(_) => {
+                        nodes.iter().for_each(|node| cx.request(NodeId(*node), Request::Stop));
+                        cx.tried(fault, true);
+                    }
+                    what @ (What::Upgrade(_) | What::Rollback(_)) => {
+                        let restarts =
+                            self.upgrades.begin(cx, nodes, matches!(what, What::Rollback(_)));
+                        cx.tried(fault, restarts);
+                    }
+                    _ => {}
+                }
             }
             _ => {}
         }
@@ -420,7 +497,13 @@ impl Hooks<Programs> for Operator {
                 (1..=self.clients)
                     .for_each(|number| cx.wake(CLIENT_DELAY_NS, START_CLIENT, number.into()));
                 cx.wake(TICK_NS, WRITE_BACK, 0);
+                self.plan_client_faults(cx);
             }
+            Notice::FaultBegins(..) => {
+                _ = cx.judge.was_warm.get_or_insert(cx.judge.first_success_ns.is_some())
+            }
+            Notice::Alarm(HIT_CLIENT, _) => self.hit_client(cx),
+            Notice::Alarm(NEXT_RESTART, _) => self.upgrades.restart_next(cx),
             Notice::Alarm(WRITE_BACK, _) => {
                 hosts::tick(cx);
                 cx.wake(cx.now_ns() + TICK_NS, WRITE_BACK, 0);
@@ -430,7 +513,10 @@ impl Hooks<Programs> for Operator {
             Notice::Starts(node) if cx.is_down(node) => self.prepare_server(cx, node),
             Notice::ArenaActs(action) => self.end_connections(cx, action),
             Notice::Inject(action) => self.inject(cx, action),
-            Notice::Heals => self.healed_ns = cx.now_ns(),
+            Notice::Heals => {
+                self.healed_ns = cx.now_ns();
+                self.upgrades.stop();
+            }
             Notice::Stepped => {
                 for (node, chore) in std::mem::take(&mut cx.judge.chores) {
                     self.hosts.work(cx, node, chore);
@@ -473,10 +559,20 @@ impl Hooks<Programs> for Operator {
             .plan
             .settle_election_timeouts
             .saturating_mul(cx.plan.engine.election_timeout.high.0)
-            .max(SETTLE_NS_MIN);
+            .max(SETTLE_NS_MIN * self.programs.spec.options.time_scale_percent.max(100) / 100);
         cx.judge.clients.look(cx.now_ns());
 
-        let (missing, waited_ns) = (self.missing(cx.judge), cx.now_ns() - self.healed_ns);
+        let waited_ns = cx.now_ns() - self.healed_ns;
+        // A node to which not even the fresh clients turn has no chance to answer.
+        let asked_since_ns =
+            if waited_ns < bound_ns / 2 { 0 } else { self.healed_ns + bound_ns / 3 };
+        let silent = cx.judge.clients.silent_node(self.healed_ns, asked_since_ns);
+        let missing = self.missing(cx.judge).or_else(|| {
+            let node = silent.filter(|_| self.programs.spec.options.demands_each_node())?;
+            Some(format!(
+                "n{node} has not answered again; if it need not, set `only_leaders_answer: true`"
+            ))
+        });
         self.served_ns = self.served_ns.or(Some(cx.now_ns())).filter(|_| missing.is_none());
         // A client without a timeout waits for ever for a machine that has lost power. That is no
         // fault of the server.

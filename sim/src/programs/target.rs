@@ -1,6 +1,6 @@
 //! Programs, as campaigns and records know them.
 
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use squall_checkers::violation::Property;
 use squall_core::disk::mount::Model;
@@ -12,9 +12,11 @@ use squall_core::runner::system::{AnySystem, Named, Support};
 use squall_ctl::{shell, terminal};
 use squall_language::extras::ScenarioExtras;
 
-use super::Options;
-use super::commands::{Template, first_disk};
+use super::commands::Template;
+use super::images::Images;
+use super::options::ECHO;
 use super::system::{Programs, Spec};
+use super::{Options, pace};
 use crate::arena::ArenaKind;
 use crate::plan::Client;
 use crate::run::settings::SettingsError;
@@ -32,17 +34,27 @@ struct Target {
     spec: Arc<Spec>,
     /// The number of nodes, unless the scenario decides.
     nodes: Option<u64>,
+    /// The time of the first success in a run without faults.
+    first_success_ns: OnceLock<u64>,
 }
 
 /// Checks the options. The scenarios of this process then take the words of programs.
-pub(crate) fn system(options: Options) -> Result<Box<dyn AnySystem>, String> {
+pub(crate) fn system(mut options: Options) -> Result<Box<dyn AnySystem>, String> {
     let templates = |lines: &[String]| {
         lines.iter().map(|line| Template::new(line, &options)).collect::<Result<Vec<_>, _>>()
     };
-    let (servers, clients) = (templates(&options.node)?, templates(&options.client)?);
+    let (servers, mut clients) = (templates(&options.node)?, templates(&options.client)?);
+    let (older_servers, set_up) =
+        (templates(&options.older_node)?, templates(options.set_up.as_slice())?.pop());
+    if let Some(workload) = &options.maelstrom {
+        (options.client, clients) = (vec![workload.clone()], vec![Template::built_in(workload)]);
+        options.model = (workload != ECHO).then(|| "kv".to_owned());
+    }
+
     let nodes = match (&servers[..], options.nodes) {
         ([], _) => return Err("found no program for the nodes, expected at least one".to_owned()),
-        ([only], nodes) => nodes.or((!only.knows_other_nodes()).then_some(1)),
+        ([_], nodes) if options.maelstrom.is_some() => nodes,
+        ([only], nodes) => nodes.or((!only.knows_other_nodes(&options)).then_some(1)),
         (each, Some(nodes)) if nodes != each.len() as u64 => {
             return Err(format!(
                 "found {} commands for {nodes} nodes, expected one, or one for each",
@@ -53,18 +65,27 @@ pub(crate) fn system(options: Options) -> Result<Box<dyn AnySystem>, String> {
     };
 
     Vocabulary { kinds: &[], marks: &[], events: &[], has_programs: true }.install();
-    Ok(Box::new(Target {
-        spec: Arc::new(Spec {
-            disk: first_disk(&options, &[&servers, &clients], options.disk_model())?,
-            options,
-            servers,
-            clients,
-        }),
-        nodes,
-    }))
+    let of_crashes =
+        ["short", "recoveries", "disks"].into_iter().filter(|_| !options.has_crashes());
+    super::UNFIT_SCENARIOS
+        .get_or_init(|| of_crashes.chain(older_servers.is_empty().then_some("upgrade")).collect());
+
+    let images = Images::new(options.disk_model()).into();
+    let spec = Arc::new(Spec { options, servers, clients, older_servers, set_up, images });
+    spec.image(0, 1).map_err(|(_, why)| why)?;
+    Ok(Box::new(Target { spec, nodes, first_success_ns: OnceLock::new() }))
 }
 
 impl Target {
+    /// Makes one run with a fixed seed, so that each command draws the same plans.
+    fn measure_first_success(&self) -> Option<u64> {
+        let (named, extras) =
+            (self as &dyn AnySystem).read(&super::smoke(self.nodes.unwrap_or(3), 3), false).ok()?;
+        let (programs, plan) = (self.programs(), Arc::new(self.plan(&named, &extras, 0)));
+        programs.judge(plan, How::default(), &|_| ()).ok()?;
+        programs.notes().first_success_ns
+    }
+
     fn programs(&self) -> Programs {
         Programs { spec: Arc::clone(&self.spec), notes: Arc::default() }
     }
@@ -119,8 +140,11 @@ impl AnySystem for Target {
     fn plan(&self, named: &Named, _: &ScenarioExtras, seed: u64) -> Plan {
         let mut plan = Plan::draw(&named.name, &named.scenario, seed);
         plan.clients.iter_mut().for_each(|client| client.operations.clear());
-        let clients =
-            if self.spec.clients.is_empty() { Some(0) } else { self.spec.options.clients };
+        let options = &self.spec.options;
+        // Each node needs a client if each one has to answer.
+        let enough = self.nodes.unwrap_or(plan.nodes).max(plan.clients.len() as u64);
+        let clients = options.clients.or(options.demands_each_node().then_some(enough));
+        let clients = if self.spec.clients.is_empty() { Some(0) } else { clients };
         if let Some((count, first)) = clients.zip(plan.clients.first().cloned()) {
             plan.clients = (1..=count).map(|id| Client { id, ..first.clone() }).collect();
         }
@@ -139,6 +163,15 @@ impl AnySystem for Target {
             }
             plan.faults = faults;
         }
+
+        if !options.has_crashes() {
+            pace::spare_memory(&mut plan);
+        }
+        let measure =
+            || *self.first_success_ns.get_or_init(|| self.measure_first_success().unwrap_or(0));
+        let first_success_ns =
+            if options.warms_up() && !plan.faults.is_empty() { measure() } else { 0 };
+        pace::fit(&mut plan, options.time_scale_percent, first_success_ns);
         plan
     }
 
@@ -157,13 +190,12 @@ impl AnySystem for Target {
     }
 
     fn remark_on(&self, plan: &Arc<Plan>) -> Option<String> {
-        let Spec { options, servers, clients, .. } = &*self.spec;
-        let kind = options.file_system.as_ref().filter(|kind| *kind != super::LINUX)?;
+        let kind = self.spec.options.file_system.as_ref().filter(|kind| *kind != super::LINUX)?;
         // Each of these runs equals the failing one until a disk loses something.
         for salt in 0..OTHER_DISKS {
-            let disk = first_disk(options, &[servers, clients], Model::Linux { salt }).ok()?;
+            let images = Images::new(Model::Linux { salt }).into();
             let programs = Programs {
-                spec: Spec { disk, ..(*self.spec).clone() }.into(),
+                spec: Spec { images, ..(*self.spec).clone() }.into(),
                 notes: Arc::default(),
             };
             let ran = programs.judge(Arc::clone(plan), How::default(), &|_| ()).ok()?;

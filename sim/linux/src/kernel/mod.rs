@@ -72,6 +72,8 @@ pub(crate) enum Output {
     Disk(u64, DiskOp),
     /// A printed line, with the name of its process unless that is the first one.
     Line(Option<String>, String),
+    /// A line of the standard output, if the standard input is open.
+    Message(String),
     Listens(SocketAddrV4),
     /// An optional call has failed for the first time.
     Declined(String),

@@ -123,7 +123,7 @@ impl End {
     }
 
     /// An end of a pipe, for the flags of `open`.
-    fn of_pipe(channel: &SharedChannel, flags: i32) -> Self {
+    pub fn of_pipe(channel: &SharedChannel, flags: i32) -> Self {
         let mut end = Self::default();
         if flags & O_ACCMODE != O_WRONLY {
             end.read_from(channel);

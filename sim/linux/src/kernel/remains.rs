@@ -32,6 +32,11 @@ impl Remains {
         self.network.as_ref().map(|_| self.now_ns)
     }
 
+    /// The same after an orderly shutdown.
+    pub(crate) fn switched_off(self) -> Self {
+        Self { network: None, ..self }
+    }
+
     /// Ends its connections in silence.
     pub fn lose_power(&mut self) {
         (self.network, self.has_lost_power) = (None, true);

@@ -82,6 +82,7 @@ pub(super) struct Scheduler {
     budget: u32,
     rests_until_ns: u64,
     free_calls: u32,
+    paused_until_ns: u64,
 }
 
 impl Thread {
@@ -118,6 +119,7 @@ impl Scheduler {
             budget: 0,
             rests_until_ns: 0,
             free_calls: FREE_CALLS,
+            paused_until_ns: 0,
         }
     }
 }
@@ -131,8 +133,13 @@ impl Kernel {
         if thread.is_frozen && self.files.thread_at_disk() != Some(id) {
             NEVER
         } else {
-            thread.ready_ns
+            thread.ready_ns.max(self.scheduler.paused_until_ns)
         }
+    }
+
+    /// Stops all threads for a while. TCP continues.
+    pub const fn pause(&mut self, span_ns: u64) {
+        self.scheduler.paused_until_ns = self.now_ns + span_ns;
     }
 
     /// The next time at which [`Self::run`] has work without an input.

@@ -4,8 +4,9 @@ use nix::libc::*;
 
 use super::descriptors::Kind;
 use super::files::Node;
+use super::pipes::{Channel, End, Message};
 use super::streams::Transfer;
-use super::{Answer, Break, Kernel, Output};
+use super::{Answer, Break, Kernel, Output, Wait};
 use crate::Exit;
 
 /// Output beyond one of these limits counts as endless.
@@ -19,9 +20,29 @@ pub(super) struct Terminal {
     bytes: usize,
     /// The lines since all threads have waited.
     pub lines_in_a_row: u64,
+    /// The writing end of the standard input, if that is open.
+    input: End,
 }
 
 impl Kernel {
+    /// Turns the standard input into a pipe, before the first process runs.
+    pub fn open_input(&mut self) {
+        let channel = Channel::of_pipe();
+        self.terminal.input.write_to(&channel);
+        if let Ok(input) = self.object(0) {
+            (input.kind, input.flags) = (Kind::Local(End::of_pipe(&channel, O_RDONLY)), O_RDONLY);
+        }
+    }
+
+    pub fn feed_line(&mut self, line: &[u8]) {
+        if let Some(channel) = &self.terminal.input.output {
+            channel
+                .borrow_mut()
+                .push(Message { bytes: [line, b"\n"].concat().into(), ..Message::default() });
+            self.wake(Wait::Change);
+        }
+    }
+
     /// Returns whether the current call prints, or asks what libraries ask before their first line.
     pub(super) fn is_for_terminal(&self) -> bool {
         let is_of_print =
@@ -57,16 +78,18 @@ impl Kernel {
     fn end_line(&mut self, stream: usize) {
         let line = std::mem::take(&mut self.terminal.begun[stream]);
         self.terminal.lines_in_a_row += 1;
-        if !line.trim_ascii().is_empty() {
-            self.outputs.push(Output::Line(
-                self.child_name(self.pid),
-                without_colours(&String::from_utf8_lossy(line.trim_ascii_end())),
-            ));
-        }
+        let line = without_colours(&String::from_utf8_lossy(line.trim_ascii_end()));
+        self.outputs.push(match stream {
+            _ if line.is_empty() => return,
+            0 if self.terminal.input.output.is_some() => Output::Message(line),
+            _ => Output::Line(self.child_name(self.pid), line),
+        });
     }
 
     pub(super) fn flush_terminal(&mut self) {
-        (0..2).for_each(|stream| self.end_line(stream));
+        // Half a message is lost.
+        (usize::from(self.terminal.input.output.is_some())..2)
+            .for_each(|stream| self.end_line(stream));
     }
 }
 

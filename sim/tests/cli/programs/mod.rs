@@ -6,6 +6,7 @@
 #[path = "../../harness/impossible.rs"]
 mod impossible;
 mod linux;
+mod systems;
 mod verdicts;
 
 use std::io::{BufRead as _, BufReader};

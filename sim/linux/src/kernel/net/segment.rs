@@ -1,6 +1,6 @@
 //! A segment of TCP, as a message of the world.
 
-use core::net::SocketAddrV4;
+use core::net::{Ipv4Addr, SocketAddrV4};
 use std::fmt;
 
 use bytes::Bytes;
@@ -21,7 +21,7 @@ pub(super) enum Kind {
     Reset,
 }
 
-/// A segment of TCP.
+/// A segment of TCP, or a whole message of Maelstrom.
 #[derive(Clone, Debug)]
 pub struct Segment {
     pub(super) from: SocketAddrV4,
@@ -36,9 +36,28 @@ pub struct Segment {
     /// The sender has received all before this place, and has room up to the second one.
     pub(super) received: u64,
     pub(super) window_end: u64,
+    /// Set for a message of Maelstrom.
+    pub(crate) message_type: Option<&'static str>,
 }
 
 impl Segment {
+    pub(crate) fn message(ends: [Ipv4Addr; 2], kind: &'static str, line: String) -> Self {
+        let [from, to] = ends.map(|end| SocketAddrV4::new(end, 0));
+        // Its length picks its lane, so that messages overtake each other.
+        let (connection, message_type) = ([line.len() as u64, 0], Some(kind));
+        Self {
+            from,
+            to,
+            connection,
+            kind: Kind::Data,
+            offset: 0,
+            bytes: line.into(),
+            received: 0,
+            window_end: 0,
+            message_type,
+        }
+    }
+
     /// The number of the client that it is sent to, if that is not a node.
     #[must_use]
     pub const fn client(&self) -> Option<u8> {
@@ -69,7 +88,7 @@ impl Segment {
     pub(super) fn refusal(&self) -> Option<Self> {
         let reset =
             Self { from: self.to, to: self.from, kind: Kind::Reset, bytes: Bytes::new(), ..*self };
-        (self.kind != Kind::Reset).then_some(reset)
+        (self.kind != Kind::Reset && self.message_type.is_none()).then_some(reset)
     }
 }
 
@@ -78,7 +97,7 @@ impl Label for Segment {
         let kind = match self.kind {
             Kind::Connect => "connect",
             Kind::Accept => "accept",
-            Kind::Data => "data",
+            Kind::Data => self.message_type.unwrap_or("data"),
             Kind::Close => "close",
             Kind::Ack => "ack",
             Kind::Probe => "probe",
@@ -102,6 +121,9 @@ impl HashEncode for Segment {
 
 impl fmt::Display for Segment {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(kind) = self.message_type {
+            return write!(f, "{kind}{}", crate::maelstrom::fields_of(&self.bytes));
+        }
         write!(f, "{} from port {} to {}", self.label().kind, self.from.port(), self.to.port())?;
         match (self.bytes.len(), excerpt(&self.bytes)) {
             (0, _) => Ok(()),

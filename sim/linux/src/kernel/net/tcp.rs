@@ -136,7 +136,17 @@ impl Tcp {
             offered: window_end,
             ..
         } = *self;
-        Segment { from, to, connection, kind, offset, bytes: Bytes::new(), received, window_end }
+        Segment {
+            from,
+            to,
+            connection,
+            kind,
+            offset,
+            bytes: Bytes::new(),
+            received,
+            window_end,
+            message_type: None,
+        }
     }
 
     fn own_window_end(&self) -> u64 {

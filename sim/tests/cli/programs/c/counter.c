@@ -44,6 +44,11 @@ static int ask(int server) {
     }
 }
 
+// A client without operations.
+static int try_once(int server) {
+    return sleep(1), alarm(1), write(server, "+", 1) != 1 || read(server, text, 8) < 1;
+}
+
 // Without a network: the first file is written first, so it is never behind the second one.
 static int count_alone(void) {
     int tally = open("data/tally", O_WRONLY | O_CREAT | O_APPEND | O_SYNC, 0600), folder = open("data", O_RDONLY);
@@ -55,11 +60,11 @@ static int count_alone(void) {
 
 int main(int count, char **words) {
     struct addrinfo *address;
-    int is_client = !strcmp(words[1], "ask"), own = socket(AF_INET, SOCK_STREAM, 0);
+    int tries = !strcmp(words[1], "try"), is_client = tries || !strcmp(words[1], "ask"), own = socket(AF_INET, SOCK_STREAM, 0);
     bug = words[2], mkdir("data", 0700);
     if (!strcmp(words[1], "alone")) return count_alone();
     getaddrinfo(is_client ? words[2] : "0.0.0.0", "7000", &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &address);
-    if (is_client) return connect(own, address->ai_addr, address->ai_addrlen) || ask(own);
+    if (is_client) return connect(own, address->ai_addr, address->ai_addrlen) || (tries ? try_once : ask)(own);
     if (has("stale-lock") && open("data/lock", O_CREAT | O_EXCL, 0600) < 0) pause();
     bind(own, address->ai_addr, address->ai_addrlen), listen(own, 9), puts("squall: leader");
     for (;;) pthread_detach(start(serve, accept(own, NULL, NULL)));

@@ -24,6 +24,6 @@ static void put(int key, long value) {
 }
 
 int main(int count, char **words) {
-    dial(words[1]);
+    dial(words[1], PORT);
     work(get, put);
 }

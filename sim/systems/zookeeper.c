@@ -44,7 +44,7 @@ static long get(int key) {
 }
 
 int main(int count, char **words) {
-    dial(words[1]);
+    dial(words[1], PORT);
     // A new session with a timeout of 30 s, and a password of 16 zeros.
     for (int at = 0; at < 11; at++) number(at == 3 ? 30000 : at == 6 ? 16 : 0);
     request[len++] = 0, call();

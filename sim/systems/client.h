@@ -24,8 +24,8 @@ static long below(long bound) {
     return bits % bound;
 }
 
-static void dial(const char *ip) {
-    struct sockaddr_in address = {AF_INET, htons(PORT), {inet_addr(ip)}};
+static void dial(const char *ip, int port) {
+    struct sockaddr_in address = {AF_INET, htons(port), {inet_addr(ip)}};
     struct timeval timeout = {1, 500000};
     server = socket(AF_INET, SOCK_STREAM, 0);
     setsockopt(server, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);

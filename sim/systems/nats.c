@@ -16,7 +16,7 @@ static char *ask(const char *subject, const char *text) {
 }
 
 int main(int count, char **words) {
-    dial(words[1]);
+    dial(words[1], PORT);
     dprintf(server, "CONNECT {\"verbose\":false}\r\nSUB in.%ld.* 1\r\n", inbox = below(1000000000));
     if (access("created", F_OK)) {
         ask("$JS.API.STREAM.CREATE.S", "{\"name\":\"S\",\"subjects\":[\"k\"],\"storage\":\"file\",\"num_replicas\":3}");
