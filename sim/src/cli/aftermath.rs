@@ -62,7 +62,9 @@ impl Aftermath {
             }
             let Ok(mut failing) = Failing::read(path) else { continue };
 
-            if failing.is_fresh() {
+            // Without a budget, this only writes the story into the record. That takes several
+            // runs, which are dear with programs.
+            if failing.is_fresh() && (whole > 0 || !program().system.has_programs()) {
                 let is_first = !causes.contains(&failing.cause);
                 causes.push(failing.cause.clone());
                 match failing.shrink(

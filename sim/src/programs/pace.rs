@@ -13,7 +13,7 @@ const COLD_ONE_IN: u64 = 8;
 /// would get too long stays as it is.
 pub(super) fn fit(plan: &mut Plan, percent: u64, first_success_ns: u64) {
     // Another seed may take longer to its first success.
-    let is_cold = mix(plan.seed, 0, 0, 0, 2).is_multiple_of(COLD_ONE_IN);
+    let is_cold = mix(plan.seed, plan.content_hash(), 0, 0, 2).is_multiple_of(COLD_ONE_IN);
     let warm_up_ns = if is_cold { 0 } else { first_success_ns * 3 / 2 };
     let scaled = |Nanos(ns): Nanos| ns.saturating_mul(percent).div_ceil(100);
 

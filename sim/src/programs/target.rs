@@ -1,6 +1,7 @@
 //! Programs, as campaigns and records know them.
 
-use std::sync::{Arc, Mutex, OnceLock};
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use squall_checkers::violation::Property;
 use squall_core::disk::mount::Model;
@@ -30,12 +31,16 @@ use crate::{How, Plan};
 /// The runs on the default disk after which a failure is blamed on a weaker one.
 const OTHER_DISKS: u64 = 12;
 
+const KEPT_FAILURES: usize = 32;
+
 struct Target {
     spec: Arc<Spec>,
     /// The number of nodes, unless the scenario decides.
     nodes: Option<u64>,
     /// The time of the first success in a run without faults.
     first_success_ns: OnceLock<u64>,
+    /// The last failures. The work on their records would run each of them twice more.
+    failures: Mutex<VecDeque<(How, Accounted)>>,
 }
 
 /// Checks the options. The scenarios of this process then take the words of programs.
@@ -73,7 +78,12 @@ pub(crate) fn system(mut options: Options) -> Result<Box<dyn AnySystem>, String>
     let images = Images::new(options.disk_model()).into();
     let spec = Arc::new(Spec { options, servers, clients, older_servers, set_up, images });
     spec.image(0, 1).map_err(|(_, why)| why)?;
-    Ok(Box::new(Target { spec, nodes, first_success_ns: OnceLock::new() }))
+    Ok(Box::new(Target {
+        spec,
+        nodes,
+        first_success_ns: OnceLock::new(),
+        failures: Mutex::default(),
+    }))
 }
 
 impl Target {
@@ -225,6 +235,17 @@ impl AnySystem for Target {
         how: How,
         failed: &dyn Fn(&Ran),
     ) -> Result<Accounted, SettingsError> {
+        let key = How { twice: false, apart: false, ..how };
+        let failures = || self.failures.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = failures()
+            .iter()
+            .find(|(how, (ran, _))| *how == key && ran.judged.plan == plan)
+            .cloned();
+        if let Some((_, known)) = known {
+            failed(&known.0);
+            return Ok(known);
+        }
+
         let programs = self.programs();
         let (mut ran, account) = programs.judge_with_account(
             Arc::clone(&plan),
@@ -240,7 +261,13 @@ impl AnySystem for Target {
         {
             failure.message.extend(["\n  ", &declined]);
         }
-        Ok((Ran { own_marks: std::mem::take(&mut programs.notes().marks), ..ran }, account))
+        ran.own_marks = std::mem::take(&mut programs.notes().marks);
+
+        if ran.judged.failure.is_some() {
+            failures().truncate(KEPT_FAILURES - 1);
+            failures().push_front((key, (ran.clone(), account.clone())));
+        }
+        Ok((ran, account))
     }
 
     fn follow(

@@ -263,6 +263,9 @@ impl Device {
             let slow = self.draw(head.stamp, 0, Field::SlowLatency);
             return Some((between(slow, self.weather.slow_min_ns, self.weather.slow_max_ns), bits));
         }
+        if self.disk.has_tree() && self.disk.syncs_clean_file(&head.what) {
+            return Some((self.weather.write_max_ns, bits));
+        }
         Some((self.weather.latency_ns(&head.what, bits), bits))
     }
 

@@ -105,6 +105,8 @@ pub(super) struct Inode {
     /// It stays empty under an abstract model.
     pub cache: PageCache,
     dirty_ticks: u64,
+    /// Its stores reach the disk only after their sync has begun, so it never counts as clean.
+    has_had_stores: bool,
 }
 
 impl Mount {
@@ -178,6 +180,7 @@ impl Disk {
                     return;
                 };
                 bytes.truncate(usize::try_from(file.len - offset).unwrap_or(usize::MAX));
+                mount.inodes[at].has_had_stores = true;
                 if has_journal {
                     self.change_cached(at, &mut |cache, media| {
                         cache.write(media, stamp, offset, &bytes)
@@ -220,6 +223,16 @@ impl Disk {
             return Ok(Some(reply));
         }
         Ok(self.execute_in_tree(op, stamp)?.then_some(DiskReply::Done))
+    }
+
+    /// Returns whether an operation syncs a file that has nothing to write. That is quick, and
+    /// PostgreSQL syncs a thousand such files after a crash.
+    #[cold]
+    pub(super) fn syncs_clean_file(&self, op: &DiskOp) -> bool {
+        let (DiskOp::Sync { file }, Some(_)) = (op, self.journal_salt()) else { return false };
+        let is_clean =
+            |at| self.unsynced_bytes_at(at) == 0 && !self.mounted_inodes()[at].has_had_stores;
+        self.folder.live.get(file).is_some_and(|id| is_clean(id.at()))
     }
 
     fn unsynced_bytes_at(&self, at: usize) -> u64 {

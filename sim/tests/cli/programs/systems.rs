@@ -32,8 +32,8 @@ fn a_system_is_built_set_up_and_warm_before_its_faults() {
         write: {"delay": "{id}"}, set_up: "sh -c 'ln -s built server && cp delay seconds'",
         node: "sh -c 'sleep $(cat seconds) && exec ./server serve well'""#;
     folder.write("s.ron", format!("System({fields}, {CLIENT})"));
-    let run = "run programs/short --seed 1 --once --system s.ron";
-    expect(&folder, run, 0, "runs that worked before their faults 1");
+    let run = "run programs/short --seeds 8 --once --system s.ron";
+    expect(&folder, run, 0, "runs that worked before their faults");
 
     let replay = "replay programs/crashes --seed 1 --trace --system s.ron --warm-up false";
     let said = expect(&folder, &format!("{replay} --time-scale-percent 50"), 0, "1 node, 2s");
