@@ -9,13 +9,15 @@ use crate::scenario::{Nanos, What};
 /// One seed in this many has no warm-up, and so tests the first start.
 const COLD_ONE_IN: u64 = 8;
 
+/// Another seed may need one more election and a client's timeout before its first success.
+const MARGIN: Nanos = Nanos::ms(1_500);
+
 /// Stretches the times of a plan, and lets its faults wait until the system works. A plan that
 /// would get too long stays as it is.
-pub(super) fn fit(plan: &mut Plan, percent: u64, first_success_ns: u64) {
-    // Another seed may take longer to its first success.
+pub(super) fn fit(plan: &mut Plan, percent: u64, first_success_ns: Option<u64>) {
     let is_cold = mix(plan.seed, plan.content_hash(), 0, 0, 2).is_multiple_of(COLD_ONE_IN);
-    let warm_up_ns = if is_cold { 0 } else { first_success_ns * 3 / 2 };
     let scaled = |Nanos(ns): Nanos| ns.saturating_mul(percent).div_ceil(100);
+    let warm_up_ns = first_success_ns.filter(|_| !is_cold).map_or(0, |ns| ns + scaled(MARGIN));
 
     let mut fitted = plan.clone();
     fitted.safety.0 = warm_up_ns + scaled(plan.safety);

@@ -38,7 +38,7 @@ struct Target {
     /// The number of nodes, unless the scenario decides.
     nodes: Option<u64>,
     /// The time of the first success in a run without faults.
-    first_success_ns: OnceLock<u64>,
+    first_success_ns: OnceLock<Option<u64>>,
     /// The last failures. The work on their records would run each of them twice more.
     failures: Mutex<VecDeque<(How, Accounted)>>,
 }
@@ -177,10 +177,9 @@ impl AnySystem for Target {
         if !options.has_crashes() {
             pace::spare_memory(&mut plan);
         }
-        let measure =
-            || *self.first_success_ns.get_or_init(|| self.measure_first_success().unwrap_or(0));
+        let measure = || *self.first_success_ns.get_or_init(|| self.measure_first_success());
         let first_success_ns =
-            if options.warms_up() && !plan.faults.is_empty() { measure() } else { 0 };
+            if options.warms_up() && !plan.faults.is_empty() { measure() } else { None };
         pace::fit(&mut plan, options.time_scale_percent, first_success_ns);
         plan
     }
